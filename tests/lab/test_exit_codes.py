@@ -50,6 +50,25 @@ class SendsPastTheGroup(Server):
         pass
 
 
+class OnlyWrites(Server):
+    functions = ("write",)
+
+    def on_request(self, out, request):
+        out.reply(request.id)
+
+
+class OnlyReads(OnlyWrites):
+    functions = ("read",)
+
+
+class OnlyWritesWithInvariant(OnlyWrites):
+    invariants = (stays_empty,)
+
+
+class ExcludesAllFaults(Server):
+    excluded_faults = ("process", "network", "disk", "clock")
+
+
 @pytest.fixture(autouse=True)
 def directory(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -74,6 +93,11 @@ def lab_run(arguments):
         ("Server --runs 50 --time 1ms", 2, "after 1 of 50 seeds"),
         ("Server --runs 2 --nodes 1 --fault kill,residual-cut", 2, "residual-cut was never"),
         ("Silent --runs 1", 2, "no request got a reply"),
+        ("Server --seed 0 --duration 0.05", 2, "no fault was injected"),
+        ("Server --seed 0 --duration 0.05 --fault none", 0, "1 seed"),
+        ("ExcludesAllFaults --runs 1", 0, "1 seed"),
+        ("OnlyWrites --runs 2", 2, "no read or cas completed"),
+        ("OnlyReads --runs 2", 2, "no write or cas completed"),
         ("SendsPastTheGroup --runs 1", 2, "5 nodes ended with an error"),
         ("MixesKeys --runs 1", 1, "violates linearizability"),
         ("MixesKeys --runs 1 --keys 1", 0, "no violation"),
@@ -86,6 +110,13 @@ def test_exit_code(arguments, code, text):
     for finding in data["findings"]:
         replayed = CliRunner().invoke(main, shlex.split(finding["replay"])[1:])
         assert (replayed.exit_code, finding["text"] in replayed.output) == (1, True)
+
+
+def test_a_history_without_reads_is_not_listed_as_checked():
+    summary = run_seeds(load_protocol(OnlyWritesWithInvariant), range(2))
+    assert summary.passed
+    assert summary.evidence.checked & {"linearizability", "stays_empty"} == {"stays_empty"}
+    assert any("no read or cas completed" in note for note in summary.notes)
 
 
 @pytest.mark.parametrize(

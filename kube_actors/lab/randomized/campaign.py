@@ -53,7 +53,7 @@ from kube_actors.lab.randomized.variants import (
 from kube_actors.lab.stepper import Trace
 from kube_actors.lab.untimed import Subject
 from kube_actors.serialization import checked_as
-from kube_actors.workloads import Undecided
+from kube_actors.workloads import Undecided, is_register
 
 _FIRST_SEEDS: Final = 24
 """The seeds of the first round, which has no variants."""
@@ -71,6 +71,8 @@ _SUSPENDING_SEEDS: Final = 100
 """After this many seeds, a campaign adds only one node-pausing run for each further seed."""
 _BUSY_STEPS: Final = 200
 _EXCUSED_CUTS_MAX: Final = 3
+_BLIND_TO_DATA: Final = frozenset({"exception", "progress"})
+"""The checks that a protocol passes whatever it does with the data."""
 
 
 @checked_as(LabError)
@@ -240,6 +242,9 @@ class _Campaign:
         self._schedule = schedule
         self._sent: Counter[str] = Counter()
         self._served: set[str] = set()
+        self._checks_registers = bool(
+            setup.check and setup.clients and is_register(protocol.node, setup.workload)
+        )
         self._swarm = Swarm(protocol.node, self._profile, setup, names, vary)
         self._random = Random(f"variants/{seeds[0]}")
         self._corpus: Corpus[Branch] = Corpus(FAMILIES, self._random)
@@ -404,6 +409,8 @@ class _Campaign:
             summary.evidence.checked.discard(CATCH_UP)
         self._sent += result.sent
         self._served.update(result.served)
+        if self._history_gap():
+            summary.evidence.checked.discard("linearizability")
         missing = self._sent.keys() - self._served
         summary.unanswered = tuple(
             sorted(kind for kind in missing if self._sent[kind] >= attempts_min)
@@ -415,6 +422,14 @@ class _Campaign:
             self._record_states(task.seed, task.mix, result)
             summary.states = len(self._corpus) + len(self._rivalries)
 
+    def _history_gap(self) -> str:
+        """Say why the registers' histories could not have shown lost data; "" if they could."""
+        if self._checks_registers:
+            for kind in ("read", "write"):
+                if self._served.isdisjoint((kind, "cas")):
+                    return f"no {kind} or cas completed, so lost data would not show in a reply"
+        return ""
+
     def _untested(self) -> Iterator[str]:
         """Yield a sentence for each thing that the user asked for, and that no run has tested."""
         summary, evidence = self.summary, self.summary.evidence
@@ -424,6 +439,11 @@ class _Campaign:
             yield f"no {' or '.join(summary.unanswered)} got a reply"
         elif self._setup.check and evidence.checked <= {"exception"}:
             yield "the protocol has no clients, invariants or log, so there was nothing to check"
+        elif evidence.checked <= _BLIND_TO_DATA and (gap := self._history_gap()):
+            yield gap
+        draws_default_faults = self._schedule is None and self._swarm.names and not self._named
+        if draws_default_faults and not evidence.injected:
+            yield "no fault was injected; run more seeds or longer ones, or ask for the fault none"
         for word in self._named:
             if evidence.injected.keys().isdisjoint(GROUPS.get(word, (word,))):
                 yield f"the fault {word} was never injected; run more seeds, or name it alone"
@@ -440,6 +460,8 @@ class _Campaign:
         """Yield a sentence for each limit of the coverage that the user did not ask about."""
         node = self._protocol.node
         yield from self._profile.left_out
+        if self.summary.evidence.checked - _BLIND_TO_DATA and (gap := self._history_gap()):
+            yield gap
         yield from map(REASONS.__getitem__, self._excuses)
         yield from note_on_clock(self._swarm, self._lease_tests, self._schedule is not None)
         if node.sometimes or node.eventually:
