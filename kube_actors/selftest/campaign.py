@@ -1,7 +1,7 @@
 """Campaigns: many seeds of several scenarios, run in worker processes and then shrunk.
 
-A seed that kills its process or hangs is itself a finding. The result does not depend on the number
-of workers.
+A seed that kills its process is itself a finding. One that reaches the time limit was not tested,
+since a slow machine looks the same as a hang. The result does not depend on the number of workers.
 """
 
 import shlex
@@ -30,6 +30,8 @@ from kube_actors.selftest.variant import Variant, name_and_group
 NOTHING: Final = Schedule()
 SOUND_MAX: Final = 20_000
 """The number of passing runs that are kept for the report's grid."""
+_CRASHES: Final = ("crash", "time-passes")
+"""The findings of a run that raised, died or looped."""
 
 
 @frozen
@@ -50,7 +52,8 @@ class Campaign:
     ``found`` holds the runs with findings, ``sound`` the (scenario, seed, steps, simulated seconds)
     of the others. ``events`` counts each coverage point over all runs, including those at 0.
     ``accepted`` has the first finding with each accepted id, and ``undecided`` the runs whose
-    history was too hard to check.
+    history was too hard to check. ``cut_short`` counts, for each scenario, the runs that an
+    accepted finding ended early, and ``timed_out`` lists those that reached the time limit.
     """
 
     seeds: int = 0
@@ -66,6 +69,8 @@ class Campaign:
     evidence: Evidence = Factory(Evidence)
     accepted: dict[str, Finding] = Factory(dict)
     undecided: list[tuple[str, int]] = Factory(list)
+    cut_short: Counter[str] = Factory(Counter)
+    timed_out: list[Run] = Factory(list)
 
     @property
     def never(self) -> list[str]:
@@ -91,6 +96,9 @@ class Campaign:
                 self.accepted.setdefault(name, finding)
             else:
                 findings.append(finding)
+        has_crashed = any(each.property in _CRASHES for each in run.findings)
+        if not findings and (has_crashed or run.is_cut_short):
+            self.cut_short[run.scenario] += 1
         return evolve(run, findings=tuple(findings))
 
     def record(self, run: Run) -> None:
@@ -109,6 +117,8 @@ class Campaign:
         if run.findings:
             self.found.append(run)
             self.found.sort(key=lambda failed_run: (failed_run.scenario, failed_run.seed))
+        elif run.is_timed_out:
+            self.timed_out.append(run)
         elif len(self.sound) < SOUND_MAX:
             self.sound.append((run.scenario, run.seed, run.steps, run.simulated_s))
 
@@ -138,7 +148,8 @@ def run_campaign(
     scenarios. With ``seek_rare``, the same number of runs favours scenarios that reach rare
     coverage points (``Rarity``); each takes seeds from the first on, even beyond the last.
     ``faults``, ``mutant`` and ``protocol`` go to ``Variant.find``. No run starts once ``expired``.
-    A finding whose id is ``accepted`` does not count.
+    A finding whose id is ``accepted`` does not count. A run that takes more than ``limit_s``
+    is no finding, but counts towards ``findings_max``.
     Raises UnknownScenario, DependencyError, and ValueError if there is nothing to run. Raises
     HelperDied if a worker died, unless its seed kills a second worker too, which is a finding.
     """
@@ -163,14 +174,14 @@ def run_campaign(
             deterministic=True,
         )
         budget = Budget(
-            findings=lambda: len(campaign.found),
+            findings=lambda: len(campaign.found) + len(campaign.timed_out),
             findings_max=max(findings_max, 1),
             expired=lambda: campaign.seeds > 0 and expired(),
             interrupted=is_interrupted,
             keeps_started=True,
         )
         with closing(pool):
-            for _, result in run_rounds(pool, rounds, budget, on_lost=_crashed_run):
+            for _, result in run_rounds(pool, rounds, budget, on_lost=_lost_run):
                 assert isinstance(result, Run)
                 run = campaign.identify(result, accepted)
                 campaign.record(run)
@@ -232,8 +243,10 @@ def _catch_sigint() -> Iterator[Callable[[], bool]]:
         signal.signal(signal.SIGINT, previous_handler)
 
 
-def _crashed_run(task: Task, reason: str) -> Run:
-    """Return a run with a ``crash`` finding, for a task whose worker died or timed out."""
+def _lost_run(task: Task, reason: str) -> Run:
+    """Return the run of a task that timed out, or with a ``crash`` finding if its worker died."""
+    if reason.startswith("it did not end within"):
+        return Run(task.scenario, task.seed, (), 0, 0.0, "", NOTHING, is_timed_out=True)
     finding = Finding(task.scenario, task.seed, "crash", reason, 0, 0.0)
     return Run(task.scenario, task.seed, (finding,), 0, 0.0, "", NOTHING)
 

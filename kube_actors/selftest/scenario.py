@@ -30,7 +30,8 @@ class Run:
 
     ``withheld`` lists the faults that were skipped, because they had no target or no correct code
     could survive them. ``events`` has (name, count) for every coverage point. ``is_undecided``
-    means that the clients' history was too hard to check.
+    means that the clients' history was too hard to check, and ``is_cut_short`` that a violation
+    ended the run before its faults did. With ``is_timed_out``, a campaign gave the run up.
     """
 
     scenario: str
@@ -44,6 +45,8 @@ class Run:
     events: tuple[tuple[str, int], ...] = ()
     evidence: Evidence = field(eq=False, repr=False)
     is_undecided: bool = False
+    is_cut_short: bool = False
+    is_timed_out: bool = False
 
     @evidence.default
     def _from_schedule(self) -> Evidence:

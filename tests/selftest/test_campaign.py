@@ -34,14 +34,14 @@ def campaign(*scenarios: str, seeds: str = "0..9", **options: object) -> Campaig
 
 @pytest.mark.system
 @pytest.mark.real_time
-def test_a_seed_that_raises_dies_or_hangs_is_a_finding_and_the_others_run() -> None:
+def test_a_seed_that_raises_or_dies_is_a_finding_and_one_that_hangs_is_given_up() -> None:
     result = campaign("broken", jobs=2, limit_s=6.0, shrink_s=0)
     assert result.seeds == 10
     assert [(run.seed, run.findings[0].property, run.findings[0].text) for run in result.found] == [
         (3, "crash", "RuntimeError: this seed is not liked"),
         (5, "crash", "the process that ran it died with code 9"),
-        (7, "crash", "it did not end within 6 seconds"),
     ]
+    assert [run.seed for run in result.timed_out] == [7]
 
 
 @pytest.mark.system
@@ -235,3 +235,38 @@ def test_the_search_goes_on_past_an_accepted_finding_to_another(tmp_path: Path) 
     assert command(*words, "--seeds=3..4").exit_code == 0
     data = json.loads(command(*words, "--seeds=3..5").stdout)
     assert [data[key][0]["seed"] for key in ("accepted", "findings")] == [3, 5]
+
+
+@pytest.mark.system
+@pytest.mark.real_time
+@pytest.mark.parametrize("others", [[], ["--scenario=raft-3"]])
+def test_a_scenario_whose_runs_an_accepted_crash_ends_was_not_tested(
+    others: list[str], tmp_path: Path
+) -> None:
+    words = ["run", "--scenario=broken", f"--import={BROKEN}", "--shrink-time=0", "--seed=3"]
+    words += ["--jobs=1", f"--accepted={tmp_path / 'known'}"]
+    assert command(*words, "--update-accepted").exit_code == 1
+    result = command(*words, *others)
+    assert (result.exit_code, "ended 1 of 1 runs of broken" in result.stdout) == (2, True)
+
+
+@pytest.mark.system
+@pytest.mark.real_time
+def test_a_run_that_reaches_the_limit_was_not_tested() -> None:
+    result = command(
+        "run", "--scenario=broken", f"--import={BROKEN}", "--seed=7", "--limit=1ms", "--json"
+    )
+    data = json.loads(result.stdout)
+    assert (result.exit_code, data["findings"]) == (2, [])
+    assert "0 of 1 seeds passed" in data["headline"]
+    assert "sim replay 7 --scenario broken" in data["untested"][0]
+
+
+@pytest.mark.system
+@pytest.mark.real_time
+def test_runs_that_an_accepted_invariant_ends_were_not_tested(tmp_path: Path) -> None:
+    words = ["run", "--scenario=careless", f"--import={BROKEN}", "--shrink-time=0", "--runs=3"]
+    words += ["--jobs=1", f"--accepted={tmp_path / 'known'}"]
+    assert command(*words, "--update-accepted").exit_code == 1
+    result = command(*words)
+    assert (result.exit_code, "an accepted finding ended" in result.stdout) == (2, True)

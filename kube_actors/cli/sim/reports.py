@@ -44,7 +44,8 @@ def verdict_of(
         for finding in findings
     ]
     runs += (RunSummary(f"{name} seed {seed}") for name, seed, *_ in sorted(campaign.sound))
-    count, outcome = (len(findings), "failed") if findings else (campaign.seeds, "passed")
+    passed = campaign.seeds - len(campaign.timed_out)
+    count, outcome = (len(findings), "failed") if findings else (passed, "passed")
     return CampaignVerdict(
         f"{count:,} of {campaign.seeds:,} seeds {outcome}",
         runs,

@@ -44,7 +44,7 @@ from kube_actors.cli.sim.reports import verdict_of, write_pages
     default=120.0,
     show_default=True,
     type=Duration(),
-    help="Seconds after which a run counts as hung.",
+    help="Seconds after which a run is given up, and counts as not tested.",
 )
 @click.option(
     "--findings-max",
@@ -124,7 +124,15 @@ def run(
     done.interrupted = campaign.interrupted or death is not None
     progress.end(done)
     has_ended_early = done.found or done.interrupted
-    untested = [] if has_ended_early else [*_untested(done, campaign, scenarios, progress.total)]
+    untested = [
+        f"{each.scenario} seed {each.seed} did not end within {limit_s:g} s; raise --limit, or "
+        f"see whether it hangs: {replay(each)}"
+        for each in sorted(done.timed_out, key=lambda each: (each.scenario, each.seed))
+    ]
+    if len(untested) >= findings_max and done.seeds < progress.total:
+        untested.append("these runs ended the search; raise --findings-max to continue")
+    elif not has_ended_early:
+        untested += _untested(done, campaign, scenarios, progress.total)
     verdict = verdict_of(done, replay, str(death or ""), untested)
     for line in (*(f"not tested: {text}" for text in untested), *closing.accepted_lines(verdict)):
         echo(line)
@@ -150,5 +158,11 @@ def _untested(
     for word in options.faults:
         if not done.has_injected(word):
             yield f"the fault {word} was never injected; run more seeds"
+    for scenario, count in sorted(done.cut_short.items()):
+        if 2 * count > done.runs[scenario]:
+            yield (
+                f"an accepted finding ended {count:,} of {done.runs[scenario]:,} runs of "
+                f"{scenario} before their checks; fix it first"
+            )
     for scenario, seed in sorted(done.undecided):
         yield f"the history of {scenario} seed {seed} was too hard to check"

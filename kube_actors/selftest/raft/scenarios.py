@@ -99,6 +99,7 @@ class RaftScenario(SwarmScenario[SwarmConfig]):
             group.budget.describe(),
             tuple(group.coverage.items()),
             evolve(group.injector.evidence, checked=set(INVARIANTS)),
+            is_cut_short=violation is not None and group.now_s < swarm.faults_s,
         )
 
 
