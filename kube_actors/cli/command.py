@@ -1,6 +1,7 @@
 """The root of the command tree. Heavy imports are deferred, so that ``--help`` is instant."""
 
 import atexit
+import errno
 import gc
 import io
 import signal
@@ -20,7 +21,7 @@ from kube_actors.cli.examples import examples
 from kube_actors.cli.images import images
 from kube_actors.cli.lab import lab
 from kube_actors.cli.operators import test, trace
-from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.output import echo_report, exit_with, guarded_output
 from kube_actors.cli.pki import pki
 from kube_actors.cli.sections import SectionedGroup
 from kube_actors.cli.servers import master, node, run, serve, up
@@ -31,6 +32,7 @@ from kube_actors.cli.top import top
 
 _GC_THRESHOLD: Final = 10_000
 """A command begins with imports. At Python's default of 700, they spend a tenth in collections."""
+_NO_SPACE: Final = (errno.ENOSPC, errno.EDQUOT)
 
 
 def _skip_final_collections() -> None:
@@ -42,6 +44,17 @@ def _skip_final_collections() -> None:
 
 class Commands(SectionedGroup):
     """Command group that reports each failure as one line on stderr, without click's usage text."""
+
+    # The guard is inside ``main``, where click would turn a closed pipe into the exit code 1.
+    @guarded_output()
+    def make_context(self, *args: Any, **kwargs: Any) -> click.Context:
+        """Parse the arguments, which may print the help or the version."""
+        return super().make_context(*args, **kwargs)
+
+    @guarded_output()
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run the subcommand."""
+        return super().invoke(ctx)
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
         """Run the command line. On failure, print a one-line error and exit with its exit code."""
@@ -57,35 +70,31 @@ class Commands(SectionedGroup):
         except click.ClickException as error:
             # By name: click has this class from 8.2 on, and prints the help itself before.
             if type(error).__name__ == "NoArgsIsHelpError":
-                echo_report(error.format_message())
+                with guarded_output():
+                    echo_report(error.format_message())
                 sys.exit(error.exit_code)
             # An error is one line, but a second remedy may have its own.
             message, _, remedy = error.format_message().partition("\nOr ")
             text = " ".join(message.split())
             if isinstance(error, click.UsageError) and error.ctx is not None:
                 text += f" (see {error.ctx.command_path} --help)"
-            echo(f"error: {text}", *([f"Or {remedy}"] if remedy else []), err=True)
-            sys.exit(error.exit_code)
+            exit_with(error.exit_code, f"error: {text}", *([f"Or {remedy}"] if remedy else []))
         except DependencyError as error:
-            echo(f"error: {error}", err=True)
-            sys.exit(2)
+            exit_with(2, f"error: {error}")
         except OSError as error:
             from kube_actors.serialization import OutputError
 
-            if not isinstance(error, OutputError):
+            if not isinstance(error, OutputError) and error.errno not in _NO_SPACE:
                 raise
-            echo(f"error: {error}", err=True)
-            sys.exit(2)
+            exit_with(2, f"error: {error}")
         except click.Abort:
-            echo("stopped", err=True)
-            sys.exit(130)
+            exit_with(130, "stopped")
         except RuntimeError as error:
             from kube_actors.host import HelperDied
 
             if not isinstance(error, HelperDied):
                 raise
-            echo(f"error: {error}", err=True)
-            sys.exit(2)
+            exit_with(2, f"error: {error}")
         finally:
             gc.set_threshold(threshold)
 

@@ -13,7 +13,7 @@ def as_usage_error(*kinds: type[Exception], prefix: str = "") -> Iterator[None]:
     try:
         yield
     except BrokenPipeError:
-        raise  # The reader left, as `head` does; click exits quietly.
+        raise  # The reader left, as `head` does; the command ends quietly.
     except kinds as error:
         raise click.UsageError(f"{prefix}{error}") from None
 

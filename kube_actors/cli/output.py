@@ -7,13 +7,51 @@ terminal nor forge a line, so only the caller can start a new line, never the te
 import json
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, redirect_stdout
+from contextlib import AbstractContextManager, contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
-from typing import Any
+from typing import Any, Final, NoReturn
 
 import click
 
 _REDACT: ContextVar[Callable[[Any], Any]] = ContextVar("redact", default=lambda value: value)
+_FAILURES: ContextVar[list[OSError]] = ContextVar("failures")
+EXIT_CLOSED_PIPE: Final = 141
+"""What a shell reports for a program that SIGPIPE has ended."""
+
+
+@contextmanager
+def guarded_output() -> Iterator[None]:
+    """If the block fails after its output did, exit with 141 for a closed pipe, or else with 2.
+
+    The failure of the output is remembered, because a command may turn it into any other error.
+    """
+    failures: list[OSError] = []
+    token = _FAILURES.set(failures)
+    try:
+        yield
+    except (Exception, SystemExit) as error:
+        if isinstance(error, click.Abort):
+            raise
+        if isinstance(failures[0] if failures else error, BrokenPipeError):
+            exit_with(EXIT_CLOSED_PIPE)
+        if failures:
+            exit_with(2, f"error: cannot write the output: {failures[0].strerror}")
+        raise
+    finally:
+        _FAILURES.reset(token)
+
+
+def exit_with(code: int, *lines: str) -> NoReturn:
+    """Print lines on standard error if that is possible, and exit with ``code`` in any case."""
+    with suppress(OSError):
+        echo(*lines, err=True)
+    for stream in filter(None, (sys.stdout, sys.stderr)):
+        try:
+            stream.flush()
+        except OSError:  # Python would try again as it exits, and change the code to 120.
+            with suppress(OSError):
+                stream.close()
+    sys.exit(code)
 
 
 @contextmanager
@@ -77,6 +115,15 @@ def _escaped(line: str) -> str:
 
 
 def _write(text: str, err: bool) -> None:
+    try:
+        _write_encodable(text, err)
+    except OSError as error:
+        if not (failures := _FAILURES.get([])):
+            failures.append(error)
+        raise
+
+
+def _write_encodable(text: str, err: bool) -> None:
     try:
         click.echo(text, nl=False, err=err)
     except UnicodeEncodeError as error:  # The stream has a legacy encoding, such as cp1252.

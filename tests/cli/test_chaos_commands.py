@@ -35,7 +35,7 @@ def test_run_does_not_report_a_closed_pipe_as_a_usage_error(
 
     monkeypatch.setattr("kube_actors.cli.chaos_run.read_plan", closed)
     result = CliRunner().invoke(main, ["chaos", "run", "-f", str(tmp_path)])
-    assert (result.exit_code, result.output) == (1, "")
+    assert (result.exit_code, result.output) == (141, "")
 
 
 def test_injected_faults_show_in_status_and_heal_one_by_one(tmp_path: Path) -> None:
