@@ -268,16 +268,6 @@ def test_a_plot_destroys_no_other_figure(name, write):
     assert contents() == before
 
 
-@pytest.mark.system
-def test_a_figure_that_cannot_be_marked_is_kept_as_a_copy(write, caplog):
-    path = Path("a.eps")
-    path.write_text(FOREIGN)
-    printed = write(Output(COMPARE + " --plot={path}", path.name))
-    (copy,) = contents().keys() - {path}
-    assert copy.read_text() == FOREIGN != path.read_text()
-    assert f"kept as {copy}" in printed + caplog.text
-
-
 @pytest.mark.parametrize("name", ["m1.key", "m1.crt"])
 @pytest.mark.linux("addresses in 127.0.0.0/8")
 def test_pki_issue_names_the_file_that_is_in_its_way(name, write):

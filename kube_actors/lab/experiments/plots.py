@@ -10,8 +10,8 @@ from typing import Any, Final
 from kube_actors._base.dependencies import require_extra
 from kube_actors.lab.experiments.estimates import Estimate
 from kube_actors.lab.experiments.line_plots import VERSUS, draw_lines, numeric_axis
-from kube_actors.lab.experiments.plot_files import METADATA, write_plot
-from kube_actors.serialization import is_stream
+from kube_actors.lab.experiments.plot_files import METADATA, replaceable_plot
+from kube_actors.serialization import is_stream, write_output
 
 _POINTS_MAX: Final = 150
 _WIDTH_IN: Final = 7.5
@@ -89,7 +89,7 @@ def draw(
         content = io.BytesIO()
         figure.savefig(content, format=suffix, metadata=METADATA.get(suffix))
     named = path if path.suffix or is_stream(path) else path.with_suffix(".png")
-    write_plot(named, content.getvalue())
+    write_output(named, content.getvalue(), replaceable_plot(named))
 
 
 def _parts(
