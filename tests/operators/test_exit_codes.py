@@ -1,16 +1,26 @@
 """Exit code 1 means that something needs a fix, and 2 that something was not tested."""
 
+from itertools import count
 from typing import Any
 
 import pytest
 from attrs import evolve
+from click.testing import CliRunner
 
+from kube_actors.cli import main
 from kube_actors.faults import Traced
-from kube_actors.operators import InvalidTest, JudgedRecord, Mask, Moment, OperatorTest, search
+from kube_actors.operators import (
+    InvalidTest,
+    JudgedRecord,
+    Mask,
+    Moment,
+    OperatorTest,
+    search,
+)
 from kube_actors.operators.judge import Gap, Weight, review, schedules
 from kube_actors.operators.record.events import LogLine
 from kube_actors.testing.operator_search import OperatorSearch
-from tests.operators.corpus import short_test
+from tests.operators.corpus import FOLDER, short_test
 from tests.operators.never_run import never_run
 from tests.operators.records import WIDGET, condition, data, status, writing
 
@@ -82,7 +92,14 @@ def test_an_operator_that_only_writes_a_status_passes_unless_it_waits(fields, re
         ({"faults": ["conflict", "crash-after"]}, {"explore": True, "budget": 1}, 2),
         ({"faults": ["conflict", "crash-after"]}, {"explore": [1]}, 0),
         ({}, {"explore": True, "expired": lambda: True}, 0),
-        ({}, {"seeds": range(10**6), "expired": lambda: True}, 0),
+        ({}, {"seeds": count(), "expired": lambda: True}, 0),
+        ({}, {"seeds": count(), "budget": 1}, 0),
+        ({}, {"explore": True, "budget": 1}, 2),
+        ({}, {"explore": [1, 2], "budget": 1}, 2),
+        ({}, {"seeds": range(3), "budget": 2}, 2),
+        ({}, {"seeds": range(2), "budget": 2}, 0),
+        ({}, {"seeds": range(3), "budget": 3, "expired": lambda: True}, 2),
+        ({}, {"inject": "crash-after,step=1,verb=delete,resource=pods", "budget": 1}, 2),
         ({}, {"seeds": range(3), "expired": lambda: True}, 2),
         ({"expect": "{kind: ConfigMap}"}, {"explore": True, "expired": lambda: True}, 2),
     ],
@@ -92,6 +109,18 @@ def test_a_search_that_ends_early_passes_only_if_nothing_was_asked_of_the_rest(
 ) -> None:
     verdict = search(short_test("swallowed_conflict", fixed=True, **options), **runs)
     assert (verdict.findings, verdict.for_campaign().exit_code) == ([], code), verdict
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+@pytest.mark.parametrize(("words", "code"), [("", 0), ("--time 1h", 0), ("--runs 20", 2)])
+def test_the_budget_may_end_the_commands_own_seeds_but_not_the_users(words, code, monkeypatch):
+    monkeypatch.chdir(FOLDER)
+    line = "test --python swallowed_conflict.py --env MENDED=1 --setup setup.yaml --budget 2"
+    line += f" --schedules 1 --settle 5 --no-cache --jobs 1 {words}"
+    result = CliRunner().invoke(main, line.split(), catch_exceptions=False)
+    assert result.exit_code == code, result.output
+    assert ("give a larger --budget" in result.output) == bool(code)
 
 
 @pytest.mark.system

@@ -79,7 +79,7 @@ def test_an_ignored_number_of_objects_leaves_their_fields_to_compare():
         await client.apply(child(item, {}, name="one"))
 
     test = polling(reconcile, steps=widget(size=1), ignore="configmaps(count)")
-    assert search(test, explore=True, budget=1).passed
+    assert search(test, explore=[1]).passed
 
 
 def test_a_number_of_objects_that_varies_only_in_a_generated_scenario_is_a_note():

@@ -71,7 +71,7 @@ def test_a_slowly_polling_operator_sees_every_step_and_its_poll_period_is_learne
         stamped["metadata"]["annotations"] = {"synced": datetime.now().isoformat()}
         await client.apply(stamped)
 
-    verdict = verdict_on(polling(reconcile, 30), steps=RESIZE)
+    verdict = verdict_on(polling(reconcile, 30), steps=RESIZE, without="path-independence")
     assert verdict.passed, verdict
     assert {key.name for key in verdict.fault_free.end} >= {"size-1", "size-3"}
     assert round(max(verdict.fault_free.timing.polls_s.values())) == 30
@@ -150,6 +150,28 @@ def test_a_race_in_the_operator_is_reported_as_a_race_and_not_blamed_on_a_fault(
     (race,) = verdict.findings
     assert (race.invariant, race.faults, verdict.runs, verdict.broken) == ("race", (), 1, 0)
     assert [difference.path for difference in race.differences] == [".data.by"]
+
+
+@pytest.mark.system
+@pytest.mark.usefixtures("no_workloads")
+@pytest.mark.parametrize(
+    ("options", "runs", "found"),
+    [
+        ({}, {}, ["path-independence"]),
+        ({}, {"explore": [1]}, ["path-independence"]),
+        ({}, {"inject": "kill:operator,step=1"}, ["path-independence"]),
+        ({"without": "path-independence"}, {}, []),
+    ],
+)
+def test_an_ignored_update_is_a_finding_whichever_faults_are_tried(options, runs, found):
+    async def create_once(client: Client, database: Object) -> None:
+        if database["metadata"]["generation"] == 1:
+            size = str(database["spec"]["size"])
+            await client.apply(child(database, "settings", data={"size": size}))
+
+    verdict = verdict_on(polling(create_once), steps=RESIZE, **options, **runs)
+    assert [(each.invariant, each.faults) for each in verdict.findings] == [(n, ()) for n in found]
+    assert verdict.for_campaign().exit_code == len(found)
 
 
 @pytest.mark.system

@@ -309,7 +309,7 @@ def _search(options: dict[str, Any], campaign: CampaignOptions) -> dict[str, Any
             "several seeds"
         )
     return {
-        "seeds": seeds,
+        "seeds": seeds if campaign.seeds_given else iter(seeds),  # The default is open-ended.
         "expired": campaign.expired,
         "explore": place or explore,
         "findings_max": options.pop("findings"),

@@ -117,6 +117,7 @@ class Gap(Enum):
     NO_MAIN_JOB = auto()
     NO_UPDATE_COMPARED = auto()
     CUT_SHORT = auto()
+    OVER_BUDGET = auto()
 
 
 def find_gap(

@@ -36,6 +36,7 @@ _GAPS = {
         "--without path-independence)"
     ),
     Gap.CUT_SHORT: "the time was up before all the runs that you asked for (give a longer --time)",
+    Gap.OVER_BUDGET: "you asked for more runs than the budget allows (give a larger --budget)",
 }
 _TO_DECIDE = (
     "if the test lacks something, add it with --setup, --stand-ins or --runtime; to pass without "

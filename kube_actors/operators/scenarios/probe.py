@@ -1,11 +1,9 @@
 """Runs a generated scenario without faults, and compares it with creating its final objects."""
 
-from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
 from itertools import chain
-from typing import TypeGuard
 
 from attrs import evolve, frozen
 
@@ -20,25 +18,20 @@ from kube_actors.operators.judge import (
     Mask,
     Symptom,
     Weight,
-    cannot_satisfy,
     does_less_work,
     index_of_cause,
     is_repaired,
     judge_repair,
-    matched_patterns,
     reruns,
     review,
-    schedules,
-    unmet_goals,
     updates,
     with_direct_values,
 )
-from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extended, variant
+from kube_actors.operators.plan import OperatorTest, Step, StepRejected, extended
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
-from kube_actors.operators.search import Checkpoints, confirmation, run_once
+from kube_actors.operators.search import Checkpoints, confirmation
+from kube_actors.operators.search.paths import PathRuns, is_finding
 
-_RECENT_MAX = 16
-"""How many recent runs are cached, since several scenarios may need the same run."""
 _CONTROLS_MAX = 6
 """The number of other fields that are updated to see whether an operator reacts to any."""
 _RESYNC_S, _STRIDE_S = 3900.0, 2.5
@@ -80,7 +73,7 @@ class Probe:
     varying_counts: Sequence[Failure] = ()
 
 
-class Prober:
+class Prober(PathRuns):
     """Runs generated scenarios without faults, and compares each with creating its final objects.
 
     It uses the timing and the mask that were learned from ``own``, the run of the user's scenario.
@@ -89,17 +82,10 @@ class Prober:
     def __init__(
         self, test: OperatorTest, own: JudgedRecord, mask: Mask, checkpoints: Checkpoints
     ) -> None:
-        self._test = test
-        self._user_run = own
-        self.mask = mask
-        self._checkpoints = checkpoints
+        super().__init__(test, own, mask, checkpoints)
         self._is_offline = updates.is_offline(own, len(test.steps))
         self._known: Sequence[Failure] = ()
-        self._exempted: set[Exempted] = set()
-        self._varying_counts: list[Failure] = []
-        self._matched: frozenset[str] = frozenset()
         self._reactions: dict[str, bool] = {}
-        self._recent: deque[tuple[Sequence[Step], JudgedRecord]] = deque(maxlen=_RECENT_MAX)
 
     def probe(self, scenario: Scenario, known: Sequence[Failure] = ()) -> Probe:
         """Run a scenario without faults, and confirm any violation by rerunning it.
@@ -157,14 +143,6 @@ class Prober:
         )
         self._exempted.update(slow)
         return Failure("no-leak", (), record) if "no-leak" in record.symptoms else None
-
-    def _with_more_time(self, record: JudgedRecord, steps: Sequence[Step]) -> JudgedRecord:
-        """Return ``record`` if that run passed; otherwise rerun ``steps`` with longer timeouts."""
-        record, slow = confirmation.confirm_fault_free(
-            record, lambda: self._run(steps, longer=True), updates.scenario_failures
-        )
-        self._exempted.update(slow, review.exempted_in(record, self.mask))
-        return record
 
     def _failed(self, probe: Probe, record: JudgedRecord) -> Probe:
         symptom = updates.judge_failure(record, self._user_run, len(self._test.steps))
@@ -230,41 +208,6 @@ class Prober:
         self._exempted.update(review.exempted_in(record, self.mask))
         return record
 
-    def _learn(self, direct: JudgedRecord, steps: Sequence[Step]) -> Mask:
-        """Rerun ``steps`` with another seed; return the mask plus what differs from ``direct``.
-
-        A scenario may create new objects, with values that differ in every run.
-        """
-        runs = direct, self._run(steps, seed=1)
-        mask = self.mask.learn(*runs)
-        if any(schedules.varying_counts(self.mask, mask, runs)):
-            # One run may only have ended too early.
-            runs = self._run(steps, longer=True), self._run(steps, seed=1, longer=True)
-            mask = self.mask.learn(*runs)
-        if "race" not in self._test.without:
-            counts = schedules.varying_counts(self.mask, mask, runs)
-            self._varying_counts += [Failure.of(symptom, runs[0]) for symptom in counts]
-        return mask
-
-    def _without_obstacle(self, ways: updates.TwoWays) -> updates.TwoWays:
-        """Try to make an updating run comparable with the run that created its spec directly.
-
-        If their final specs differ, the creation is rerun with the same specs. For any other
-        obstacle, the runs are repeated with a longer wait.
-        """
-        if ways.obstacle is updates.Obstacle.OTHER_SPEC:
-            steps = ways.steps_to_same_spec()
-            with suppress(StepRejected):
-                if not updates.scenario_failures(direct := self._run(steps)):
-                    return evolve(ways, direct=direct, direct_steps=steps)
-        elif ways.obstacle:
-            changed = self._run(ways.steps, longer=True)
-            if not evolve(ways, changed=changed).obstacle:
-                return evolve(
-                    ways, changed=changed, direct=self._run(ways.direct_steps, longer=True)
-                )
-        return ways
-
     def _compare(self, scenario: Scenario, ways: updates.TwoWays) -> Probe:
         """Compare a scenario's run with direct creation, and rule out harmless differences.
 
@@ -273,16 +216,16 @@ class Prober:
         """
         mask, record = self.mask, ways.changed
         symptom = self._judge(ways, mask)
-        if _is_finding(symptom) and self._waits_for_server(scenario, record):
+        if is_finding(symptom) and self._waits_for_server(scenario, record):
             symptom = updates.doubted(symptom, Doubt.OFFLINE)
-        is_new = _is_finding(symptom) and not self._is_known(scenario, symptom, ways)
+        is_new = is_finding(symptom) and not self._is_known(scenario, symptom, ways)
         if is_new:
             mask = self._learn(ways.direct, ways.direct_steps)
             symptom = self._judge(ways, mask)
-        if is_new and _is_finding(first := symptom):
+        if is_new and is_finding(first := symptom):
             ways = self._with_long_wait(ways, mask)
             symptom = self._judge(ways, mask)
-            if not _is_finding(symptom):
+            if not is_finding(symptom):
                 if ways.obstacle:
                     return Probe(scenario, obstacle=ways.obstacle)
                 # Runs with faults could not be compared with a run that ended too early.
@@ -303,27 +246,11 @@ class Prober:
         probe = Probe(scenario, record, mask=mask, measured=ORACLE)
         return self._with_symptom(probe, symptom, ways.changed, ways.direct)
 
-    def _judge(self, ways: updates.TwoWays, mask: Mask) -> Symptom | None:
-        self._exempted.update(ways.exempted(mask))
-        return ways.judge(mask)
-
     def _is_known(self, scenario: Scenario, symptom: Symptom, ways: updates.TwoWays) -> bool:
         if not self._test.operator.real_time:
             return False
         found = Failure.of(symptom, ways.changed, reference=ways.direct, scenario=scenario.name)
         return index_of_cause(self._known, found) is not None
-
-    def _with_long_wait(self, ways: updates.TwoWays, mask: Mask) -> updates.TwoWays:
-        """Repeat the updating run with longer timeouts.
-
-        If its final state still differs from that of direct creation, repeat the creating run too.
-        """
-        # A handler that is still failing may have asked for a long delay before its retry.
-        failing = bool(unmet_goals(ways.changed, len(ways.steps)))
-        ways = evolve(ways, changed=self._run(ways.steps, longer=True, longest=failing))
-        if not _is_finding(self._judge(ways, mask)):
-            return ways
-        return evolve(ways, direct=self._run(ways.direct_steps, longer=True))
 
     def _waits_for_server(self, scenario: Scenario, record: JudgedRecord) -> bool:
         """Check whether the operator ignores an update because it waits for an external server.
@@ -394,44 +321,3 @@ class Prober:
     def _reacted(self, record: JudgedRecord, steps: Sequence[Step]) -> bool:
         creation_step = self._test.steps.index(self._test.example) + 1 if self._test.example else 0
         return updates.has_reacted(record, steps, creation_step, self.mask)
-
-    def _run(
-        self, steps: Sequence[Step], seed: int = 0, *, longer: bool = False, longest: bool = False
-    ) -> JudgedRecord:
-        """Run ``steps`` without faults.
-
-        An earlier run of the same steps is reused, unless ``seed`` or ``longer`` is set.
-
-        ``longer`` extends the timeouts and adds a final wait, and ``longest`` extends that wait
-        further.
-        """
-        test = variant(self._test, steps)
-        timing = self._user_run.timing
-        assert timing is not None
-        is_reusable = not (seed or longer)
-        if is_reusable:
-            for known_steps, record in ((self._test.steps, self._user_run), *self._recent):
-                if known_steps == steps:
-                    return record
-        slowest_s = max(timing.steps_s, default=0.0)
-        timing = evolve(timing, steps_s=(0.0, *[slowest_s] * len(steps)))
-        if longer:
-            long_timing = extended(test, timing)
-            final_wait_s = long_timing.settle_s if longest else timing.settle_s
-            timing = evolve(long_timing, final_wait_s=final_wait_s)
-        # A command's forked cluster is older than a new one, which must not decide a finding.
-        run = run_once if longer and test.operator.real_time else self._checkpoints.run
-        record = run(test, seed, mask=self.mask, timing=timing)
-        self._matched |= matched_patterns(test, record, self._matched)
-        if is_reusable:
-            self._recent.append((steps, record))
-        return record
-
-    def _is_unsatisfiable(self, record: JudgedRecord, steps: Sequence[Step]) -> bool:
-        if record is self._user_run or set(updates.scenario_failures(record)) - {"quiescence"}:
-            return False
-        return cannot_satisfy(record, len(steps), self._user_run, len(self._test.steps))
-
-
-def _is_finding(symptom: Symptom | None) -> TypeGuard[Symptom]:
-    return symptom is not None and symptom.is_finding

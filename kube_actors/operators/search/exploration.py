@@ -2,7 +2,7 @@
 
 import os
 import sys
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence, Sized
 from contextlib import closing
 from itertools import islice
 from pathlib import Path
@@ -39,6 +39,7 @@ from kube_actors.operators.search.acceptance import accepted_ids, conclude, coun
 from kube_actors.operators.search.baseline import Baseline
 from kube_actors.operators.search.checkpoints import SEED, Checkpoints, can_fork, worthwhile_steps
 from kube_actors.operators.search.confirmation import Attempt, Outcome
+from kube_actors.operators.search.paths import check_own_steps
 from kube_actors.serialization import checked_as
 
 _RUNS_PER_CORE, _OVERLAPPING_MAX = 4, 16
@@ -73,13 +74,15 @@ def search(
 
     Args:
         test: The operator and its scenario.
-        seeds: Random seeds; each gives one run with up to four random faults.
+        seeds: Random seeds; each gives one run with up to four random faults. An iterator that
+            outlasts the budget, such as ``itertools.count()``, makes the search open-ended.
         explore: True makes one run for each injection point; a collection of numbers selects the
             points. The points likeliest to reveal a bug are tried first.
         inject: Make one run with exactly these faults, using the first of ``seeds`` if given. If
             the operator no longer reaches a fault's injection point, that fault is tried at each of
             its other injection points. A fault that is injected nowhere counts as not tested.
-        budget: The maximum number of runs with faults, not counting the reruns of a failure.
+        budget: The maximum number of runs with faults, not counting the reruns of a failure. If
+            it ends a search that is not open-ended, the rest counts as not tested.
         findings_max: Stop after this many findings.
         jobs: The number of forked processes. None means one per core; two per core for a command
             with its own network; and four per core in real time, where a run mostly waits.
@@ -93,7 +96,10 @@ def search(
     Raises:
         InvalidTest: The test cannot be run.
     """
-    points, seeds = _parse_points(inject), list(islice(seeds, budget))
+    points, is_counted = _parse_points(inject), isinstance(seeds, Sized)
+    seeds = list(islice(seeds, budget + 1))
+    seeds, has_more_seeds = seeds[:budget], len(seeds) > budget
+    is_endless = has_more_seeds and not is_counted
     known_ids = accepted_ids(accepted)
     run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
     baseline = Baseline(
@@ -104,14 +110,17 @@ def search(
         steps = len(test.steps)
         tally.possible, tally.pruned = find_points(tally.fault_free, steps, test.faults)
         runs, timed_out, is_cut = _Runs(baseline, findings_max, progress, known_ids), False, False
+        is_over_budget = False
         if points:
             runs.make([_injection_plan(points, seeds[0] if seeds else 0, option)])
             if unreached := {point.fault for point in set(points) - tally.covered}:
-                runs.try_everywhere(unreached, option, budget)
+                is_over_budget = runs.try_everywhere(unreached, option, budget) > budget
+            check_own_steps(test, tally)  # The faults come first, as they may replay a finding.
             tally.named_faults = frozenset(point.fault for point in points)
             wanted_faults = False
         else:
             plans = _plans(test, tally, seeds, explore, option)
+            check_own_steps(test, tally)
             runs.make(plans, budget, expired)
             wanted_faults = bool(plans and budget)
             tally.is_exhaustive = explore is True and tally.runs == len(plans)
@@ -120,10 +129,13 @@ def search(
                 tally.named_faults = test.named_faults
                 tally.is_complete = tally.runs == len(plans)
             # A search for any bug may end at any time, but not one that is to check a claim.
-            is_open = len(seeds) == budget or (explore is True and not (test.expect or test.always))
+            is_open = is_endless or (explore is True and not (test.expect or test.always))
             is_cut = timed_out and not is_open
+            asked = len(plans) + (-len(seeds) if is_endless else has_more_seeds)
+            is_over_budget = tally.runs == budget < asked
         note_gap(tally, test, wanted_faults=wanted_faults, timed_out=timed_out)
         tally.gap = tally.gap or (Gap.CUT_SHORT if is_cut else None)
+        tally.gap = tally.gap or (Gap.OVER_BUDGET if is_over_budget else None)
     tally.notes += run_cache.notes
     conclude(tally, known_ids, searched=baseline.usable)
     tally.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
@@ -287,14 +299,16 @@ class _Runs:
         if limits.reached is Limit.TIME:
             tally.notes.append(notes.stopped_early(Limit.TIME))
 
-    def try_everywhere(self, faults: Collection[str], option: str, budget: int) -> None:
-        """Inject ``faults`` at all their injection points.
+    def try_everywhere(self, faults: Collection[str], option: str, budget: int) -> int:
+        """Inject ``faults`` at all their injection points, and return how many there are.
 
         This is the fallback if the run did not reach the points that the user chose.
         """
         self._tally.notes.append(notes.POINT_NOT_REACHED)
         plans = _plans(self._test, self._tally, (), True, option)
-        self.make([plan for plan in plans if plan.faults[0].fault in faults], budget)
+        plans = [plan for plan in plans if plan.faults[0].fault in faults]
+        self.make(plans, budget)
+        return len(plans)
 
     def _rounds(self, queue: PlanQueue, count: int) -> Iterator[Round[_Task]]:
         """Take ``count`` planned runs from the queue, in batches for the workers."""
