@@ -12,7 +12,7 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Generator, Iterable, Iterator
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from math import inf
@@ -187,7 +187,8 @@ class WorkerPool[T, R]:
         pending = iter(tasks)
         for worker in self._workers:
             self._assign(worker, pending)
-        self._workers += [self._start() for _ in range(self._jobs - len(self._workers))]
+        while len(self._workers) < self._jobs:
+            self._workers.append(self._start())
         while busy := [
             worker for worker in self._workers if worker.task is not None or not worker.started
         ]:
@@ -249,11 +250,20 @@ class WorkerPool[T, R]:
         context: Any = get_context("fork" if self._fork else "spawn")
         parent_end, child_end = context.Pipe()
         # A daemon may not have children, and forked tasks run the user's programs.
-        arguments = (child_end, self._serve, self._prepare, self._fork)
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, ()) if self._fork else None
+        arguments = (child_end, self._serve, self._prepare, mask)
         process = context.Process(target=_run_worker, args=arguments, daemon=not self._fork)
-        process.start()
-        child_end.close()
-        return _Worker(process, parent_end)
+        worker = _Worker(process, parent_end)
+        try:
+            with _interrupts_blocked(mask):
+                process.start()
+        except KeyboardInterrupt:
+            if process.pid:  # The pool does not know this worker yet.
+                _kill(worker)
+            raise
+        finally:
+            child_end.close()
+        return worker
 
     def _replace(self, lost: _Worker, task: T | None) -> _Worker:
         """Start a worker in place of one that died or hung, and return it."""
@@ -368,6 +378,22 @@ def _serve_each[T, R](function: Callable[[T], R], channel: Channel[T, R]) -> Non
             channel.send(result)
 
 
+@contextmanager
+def _interrupts_blocked(mask: set[int] | None) -> Iterator[None]:
+    """Delay interrupts until the block's end, and then restore the signal ``mask``, if it is given.
+
+    Python discards a KeyboardInterrupt that is raised in one of a fork's callbacks.
+    """
+    if mask is None:
+        yield
+        return
+    try:
+        signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGINT, signal.SIGTERM, signal.SIGHUP))
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
+
 def _kill(worker: _Worker) -> None:
     worker.process.kill()
     worker.process.join()
@@ -378,16 +404,21 @@ def _run_worker(
     connection: Connection,
     serve: Callable[[Channel[Any, Any]], None],
     prepare: Callable[[], Any],
-    forked: bool,
+    mask: set[int] | None,
 ) -> None:
-    """Run tasks until the parent closes the connection or dies."""
-    if not forked:  # A forked task must see Ctrl-C, to stop the programs that it started.
+    """Run tasks until the parent closes the connection or dies.
+
+    A forked worker starts with its interrupts blocked, and gets the signal ``mask`` to restore.
+    """
+    if mask is None:  # A forked task must see Ctrl-C, to stop the programs that it started.
         signal.signal(signal.SIGINT, signal.SIG_IGN)
     threading.Thread(target=_exit_with_parent, daemon=True).start()
     _KEEP.set(lambda result: connection.send(WithSecrets(_Kept(result))))
     channel: Channel[Any, Any] = Channel(connection)
     with suppress(KeyboardInterrupt):
         try:
+            if mask is not None:
+                signal.pthread_sigmask(signal.SIG_SETMASK, mask)
             prepare()
             gc.freeze()  # Imported objects never become garbage, so do not scan them again.
             connection.send(None)

@@ -214,7 +214,7 @@ import anyio, kube_actors
 from kube_actors.host.time_skipping import session
 async def main(request):
     await anyio.sleep(1e5)
-    session._tell(request)
+    session._notify_tracer(request)
     await anyio.sleep(1e5)
 for backend in ("asyncio", "trio"):
     try:

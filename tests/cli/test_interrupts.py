@@ -62,3 +62,22 @@ def test_an_interrupted_campaign_without_findings_has_no_green_report(tmp_path, 
     assert CliRunner().invoke(main, command).exit_code == 130
     assert "stopped early" in (tmp_path / "report.html").read_text("utf-8")
     assert "<error" in (tmp_path / "junit.xml").read_text("utf-8")
+
+
+INTERRUPT_IN_FORK = """
+import multiprocessing, os, signal
+from kube_actors.campaign.workers import run_in_order
+
+os.register_at_fork(after_in_parent=lambda: signal.raise_signal(signal.SIGINT))
+signal.signal(signal.SIGINT, signal.default_int_handler)
+try:
+    print(list(run_in_order(abs, [1, 2], jobs=2)))
+except KeyboardInterrupt:
+    print("interrupted", multiprocessing.active_children())
+"""
+
+
+def test_an_interrupt_during_the_fork_of_a_worker_is_not_lost():
+    command = [sys.executable, "-c", INTERRUPT_IN_FORK]
+    done = subprocess.run(command, capture_output=True, text=True, check=True)
+    assert (done.stdout, done.stderr) == ("interrupted []\n", "")
