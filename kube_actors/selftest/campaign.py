@@ -244,7 +244,7 @@ def _catch_sigint() -> Iterator[Callable[[], bool]]:
 
 
 def _lost_run(task: Task, reason: str) -> Run:
-    """Return the run of a task that timed out, or with a ``crash`` finding if its worker died."""
+    """Return a ``Run`` for a task without a result: timed out, or a crash if its worker died."""
     if reason.startswith("it did not end within"):
         return Run(task.scenario, task.seed, (), 0, 0.0, "", NOTHING, is_timed_out=True)
     finding = Finding(task.scenario, task.seed, "crash", reason, 0, 0.0)

@@ -97,7 +97,7 @@ def test_a_site_without_a_working_page_fails_unless_writes_measure_its_pods():
         ({"/": {501}, "/healthz": {200}}, [], ""),
     ],
 )
-def test_a_server_error_counts_only_on_the_paths_of_visitors(statuses, public, expected):
+def test_a_5xx_before_faults_counts_only_on_public_paths(statuses, public, expected):
     pages = [Page(path, usual_statuses=frozenset(each)) for path, each in statuses.items()]
     assert path_with_server_errors(pages, public) == expected
 

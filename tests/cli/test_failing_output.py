@@ -30,7 +30,7 @@ def test_a_closed_pipe_ends_a_command_quietly(line):
 @pytest.mark.parametrize(
     ("line", "unbuffered"), [(PASSES, "1"), (f"{PASSES} --json", ""), ("--help", "")]
 )
-def test_a_full_output_is_a_one_line_error(line, unbuffered):
+def test_output_to_a_full_disk_gives_a_one_line_error(line, unbuffered):
     with open("/dev/full", "wb") as full:
         result = run(line, unbuffered, stdout=full)
     last = result.stderr.splitlines()[-1]

@@ -156,7 +156,7 @@ async def test_a_client_file_keeps_its_settings_and_its_functions(texts):
         assert await copy.call("read_member", ["pod"], 60) == {"values": ["pod", "table", "a"]}
 
 
-def test_a_trace_finds_its_mutant_under_the_name_that_it_had(tmp_path):
+def test_a_stored_trace_opens_although_its_mutant_was_renamed(tmp_path):
     assert set(RENAMED_MUTANTS.values()) <= load_mutants("raft").keys()
     trace = {"version": 1, "protocol": "raft", "nodes": 3, "steps": []}
     (tmp_path / "trace.json").write_text(json.dumps(trace | {"mutant": "a quorum is one less"}))

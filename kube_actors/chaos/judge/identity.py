@@ -72,7 +72,7 @@ def id_of(finding: RunFinding, record: Record, diagnoses: Sequence[Diagnosis]) -
 def ids_that_accept(
     finding: RunFinding, record: Record, diagnoses: Sequence[Diagnosis]
 ) -> Iterator[str]:
-    """Yield a finding's own id, and then its ids under fewer kinds of fault.
+    """Yield the ids that accept a finding: its own, then one for each subset of its faults.
 
     A bug that some faults cause also shows in a run that has further faults.
     """

@@ -67,7 +67,7 @@ _OF_DATA: Final = (
 _NEEDS_OTHER_NODES: Final = re.compile(
     r"Insufficient |Too many pods|anti-affinity rules|free ports|topology spread|affinity/selector"
 )
-"""The scheduler's reasons that more nodes, larger nodes or their labels would remove."""
+"""Causes of an unschedulable pod that lie in the test cluster's number, size or labels of nodes."""
 _BLIND_S: Final = 5.0
 """A stall of the load generator must last this long to invalidate a passing run."""
 _STARVED_S_MIN: Final = 1.0

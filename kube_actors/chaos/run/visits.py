@@ -98,7 +98,7 @@ class Visitor:
     async def explore(
         self, pods: Mapping[Backend, Object], host: str, paths: Sequence[str], patience_s: float
     ) -> Visit:
-        """Find the pages that the healthy pods answer. Only real pods get them as load.
+        """Find the HTTP pages that healthy pods serve; the load fetches them only from real pods.
 
         A program on virtual time is visited only here, and only if its probes speak HTTP, since
         steady requests would make each run many times slower.
