@@ -394,7 +394,6 @@ class Verbs:
     async def _write(self, method: str, path: str, obj: object, data: Object, query: Query) -> Any:
         if data is obj:
             return await self._send_manifest(method, path, data, query)
-        from_object(type(obj), data)  # Raises before an object is stored that cannot be returned.
         query += query_of(fieldManager=INSTANCE_MANAGER)
         stored = await self._send(method, path, data, query)
         is_status = method == "PUT" and path.endswith(f"/{stored['metadata']['name']}/status")

@@ -180,6 +180,12 @@ def test_a_value_that_would_be_lost_is_rejected_at_the_write(hint, value, reason
         to_object(holder(hint)[1](value))
 
 
+def test_a_status_that_its_class_would_reject_at_the_next_read_is_not_written():
+    status = make_dataclass("Status", [("ready", int)])("three")
+    with pytest.raises(ValueError, match=r"^Status\.ready: expected"):
+        to_object(status)
+
+
 def test_a_value_of_a_similar_type_is_still_written_and_is_logged_once(caplog):
     make = holder(list[int])[1]
     assert [to_object(make((1, 2)))["spec"] for _ in range(2)] == [{"x": [1, 2]}] * 2
@@ -379,8 +385,9 @@ async def test_valid_values_come_back_and_an_unreadable_value_is_not_created():
             await client.patch(cls, "a", {"spec": {"x": "€ 1"}})
         cls, make = holder(pydantic.Base64Str, "pydantic")
         await client.apply(crd_of(cls))
-        with pytest.raises(ValueError, match="Base64"):
-            await client.create(make("aGk="))
+        for write in (client.create, client.apply):
+            with pytest.raises(ValueError, match="Base64"):
+                await write(make("aGk="))
         assert not (await client.list_all(cls))["items"]
 
 

@@ -14,6 +14,7 @@ from pydantic.alias_generators import to_camel
 
 from kube_actors import Cluster, StatusError
 from kube_actors.api.resource_classes import from_invalid_object, from_object, to_object
+from kube_actors.api.resource_classes.writing import encode
 from kube_actors.plugins import CustomController, ObjectMeta, Result, crd_of, custom_resource
 from tests.cluster.few_controllers import only
 
@@ -104,7 +105,9 @@ def test_an_invalid_object_is_named_and_can_be_read_without_validation(style, sp
         from_object(cls, backup(**spec))
     found = from_invalid_object(cls, backup(**spec))
     assert isinstance(found.spec, spec_class)
-    assert to_object(found) == backup(**spec)
+    assert encode(found.spec, "") == backup(**spec)["spec"]
+    with pytest.raises(ValueError, match=r'^spec.* \(in Backup "b"\)'):
+        to_object(found)
 
 
 def test_pydantic_aliases_and_constraints_are_in_the_schema():

@@ -7,9 +7,8 @@ These cases do not come back equal:
 - NaN, infinity, an integer beyond 64 bits, a ``datetime`` without a zone, a subclass with more
   fields, a set in an ``Any`` field, a converter that changes its own result: ``ValueError`` at the
   write
-- An instance whose data its class rejects, such as pydantic's ``Base64Str``: ``ValueError`` from
-  ``create`` and ``update``, which store nothing. ``apply`` and a ``Result`` write the data, with a
-  logged warning.
+- An instance whose data its class rejects, such as pydantic's ``Base64Str``: ``ValueError`` at the
+  write
 - A value that is read as a similar one, such as a tuple in a ``list`` field: Written, with a logged
   warning
 - A value assigned to a field with ``init=False``, or to a private attribute of a pydantic model:
@@ -29,7 +28,7 @@ from pathlib import PurePath
 from typing import Any, get_args
 from uuid import UUID
 
-from kube_actors.api.resource_classes.codec import below, decode
+from kube_actors.api.resource_classes.codec import below, decode, from_object
 from kube_actors.api.resource_classes.fields import Field, fields_of, is_model, mapping_of, unwrap
 from kube_actors.api.resource_classes.metadata import ObjectMeta
 from kube_actors.api.resource_classes.scalars import plain_base, text_form
@@ -136,16 +135,24 @@ def _encode_fields(instance: Any, fields: list[Field], path: str) -> Iterator[tu
 
 
 def _read_back(instance: Any, data: Any) -> Any:
-    """Decode an instance's data. An invalid instance may be written, and fails when it is read."""
+    """Decode an instance's data; ``_ABSENT`` if its class rejects it."""
     with suppress(Exception):  # A user's validator may raise anything.
         return decode(type(instance), data, type(instance).__name__)
     return _ABSENT
 
 
+def _raise_read_error(cls: type, data: Any) -> None:
+    """Raise what a read of the data would raise. An object that lacks only its status is read."""
+    if "metadata" in data:
+        from_object(cls, data)
+    else:
+        decode(cls, data, cls.__name__)
+
+
 def _check_read_back(instance: Any, data: Any) -> None:
     name = type(instance).__name__
     if (first := _read_back(instance, data)) is _ABSENT:
-        _warn_once(f"{name}: the class rejects this instance's data, so reading it will fail")
+        _raise_read_error(type(instance), data)
         return
     differences = list(_differences(instance, first, name))
     if not differences and instance != first and first == _read_back(instance, data):
