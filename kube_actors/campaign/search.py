@@ -72,7 +72,7 @@ def run_rounds[T, R](
     rounds: Iterable[Round[T]],
     budget: Budget | None = None,
     *,
-    on_lost: Callable[[T, str], R | Exception] = lost_run,
+    on_lost: Callable[[T, Lost], R | Exception] = lost_run,
     ends_round: Callable[[R], bool] = lambda result: False,
 ) -> Generator[tuple[T, R]]:
     """Run batches of tasks, and yield each task with its result, until ``budget`` is spent.
@@ -105,7 +105,7 @@ def run_rounds[T, R](
         )
         with closing(results):
             for task, outcome in results:
-                result = on_lost(task, outcome.reason) if isinstance(outcome, Lost) else outcome
+                result = on_lost(task, outcome) if isinstance(outcome, Lost) else outcome
                 if isinstance(result, Exception):
                     raise result
                 yield task, result

@@ -39,6 +39,7 @@ class Lost:
     """Stands in for the result of a task whose worker died, or was killed at the time limit."""
 
     reason: str
+    is_timed_out: bool = False
 
 
 def keep_result(result: object) -> None:
@@ -81,7 +82,7 @@ def results_in_order[T, R](
     try:
         for (position, task), result in pool.results(enumerate(tasks)):
             if stops_if_lost and isinstance(result, Lost):
-                raise lost_run(task, result.reason)
+                raise lost_run(task, result)
             finished[position] = task, result
             while next_position in finished:
                 yield finished.pop(next_position)
@@ -94,9 +95,9 @@ def results_in_order[T, R](
         pool.close(drain=True)
 
 
-def lost_run(task: object, reason: str) -> Exception:
+def lost_run(task: object, lost: Lost) -> Exception:
     """Return the error that ends a search because the result of ``task`` is ``Lost``."""
-    return ChildProcessError(f"a run was lost: {reason}")
+    return ChildProcessError(f"a run was lost: {lost.reason}")
 
 
 def _before_raising[T](results: Iterable[T], error: Exception) -> Iterator[T]:
@@ -203,7 +204,8 @@ class WorkerPool[T, R]:
                 elif task is not None and self._clock() - worker.task_started_s > self._limit_s(
                     task
                 ):
-                    result = Lost(f"it did not end within {self._limit_s(task):g} seconds")
+                    reason = f"it did not end within {self._limit_s(task):g} seconds"
+                    result = Lost(reason, is_timed_out=True)
                 else:
                     continue
                 if isinstance(result, _Kept):

@@ -20,7 +20,7 @@ from typing import Final
 from attrs import Factory, define, evolve, frozen
 
 from kube_actors._base.invariants import without_values
-from kube_actors.campaign import Budget, Finding, Round, WorkerPool, finding_id, run_rounds
+from kube_actors.campaign import Budget, Finding, Lost, Round, WorkerPool, finding_id, run_rounds
 from kube_actors.faults import Evidence, Schedule
 from kube_actors.selftest.rarity import ROUND_RUNS, Rarity
 from kube_actors.selftest.scenario import Run, failures_as_findings
@@ -243,11 +243,11 @@ def _catch_sigint() -> Iterator[Callable[[], bool]]:
         signal.signal(signal.SIGINT, previous_handler)
 
 
-def _lost_run(task: Task, reason: str) -> Run:
+def _lost_run(task: Task, lost: Lost) -> Run:
     """Return a ``Run`` for a task without a result: timed out, or a crash if its worker died."""
-    if reason.startswith("it did not end within"):
+    if lost.is_timed_out:
         return Run(task.scenario, task.seed, (), 0, 0.0, "", NOTHING, is_timed_out=True)
-    finding = Finding(task.scenario, task.seed, "crash", reason, 0, 0.0)
+    finding = Finding(task.scenario, task.seed, "crash", lost.reason, 0, 0.0)
     return Run(task.scenario, task.seed, (finding,), 0, 0.0, "", NOTHING)
 
 

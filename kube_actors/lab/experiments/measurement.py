@@ -78,7 +78,7 @@ def compare(
     runs = run_rounds(
         lambda task: _measure(points[task[0]], task[1], counts_bytes),
         [Round(tasks, jobs)],
-        on_lost=lambda task, reason: LabError(f"seed {task[1]}: {reason}"),
+        on_lost=lambda task, lost: LabError(f"seed {task[1]}: {lost.reason}"),
     )
     rows: list[Row] = []
     with closing(runs):

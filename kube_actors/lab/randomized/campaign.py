@@ -128,7 +128,7 @@ def run_seeds(
         campaign.run,
         (Round(tasks, jobs) for tasks in campaign.rounds(seek_new)),
         Budget(findings=lambda: len(failures), findings_max=1, expired=expired),
-        on_lost=lambda task, reason: LabError(f"seed {task.seed}: {reason}"),
+        on_lost=lambda task, lost: LabError(f"seed {task.seed}: {lost.reason}"),
         # The rest of the round would only wait for the same check to fail.
         ends_round=lambda result: bool(result.excuse),
     )

@@ -322,7 +322,7 @@ class _Campaign:
             self._run_task,
             (Round(batch, max(1, min(self._baseline.jobs, len(batch)))) for batch in batches),
             self._limits,
-            on_lost=lambda task, reason: InvalidTest(f"a run was lost: {reason}"),
+            on_lost=lambda task, lost: InvalidTest(f"a run was lost: {lost.reason}"),
         )
 
     def _add(self, task: Scenario | Injection, result: Probe | JudgedRecord) -> None:

@@ -16,7 +16,7 @@ from math import inf
 
 from attrs import evolve
 
-from kube_actors.campaign import Round, repeat, run_rounds
+from kube_actors.campaign import Lost, Round, repeat, run_rounds
 from kube_actors.operators.judge import (
     ORACLE,
     Expectations,
@@ -508,5 +508,5 @@ def _collided(record: JudgedRecord, alone: JudgedRecord) -> bool:
     return bool(_PORT_TAKEN.search(record.log)) or (record.exited and not alone.exited)
 
 
-def _lost_run(seed: int, reason: str) -> InvalidTest:
-    return InvalidTest(f"a fault-free run was lost: {reason}")
+def _lost_run(seed: int, lost: Lost) -> InvalidTest:
+    return InvalidTest(f"a fault-free run was lost: {lost.reason}")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from attrs import evolve
 
-from kube_actors.campaign import Budget, Limit, Round, run_rounds
+from kube_actors.campaign import Budget, Limit, Lost, Round, run_rounds
 from kube_actors.campaign.redaction import redacting
 from kube_actors.host.features import NETWORK_NAMESPACES
 from kube_actors.operators.judge import (
@@ -284,8 +284,8 @@ class _Runs:
             record = checkpoints.run(self._test, plan.seed, plan.faults, tally.fault_free, mask)
             return Attempt(self._test, tally.fault_free, mask).confirm(plan, record, known_causes)
 
-        def on_lost(task: _Task, reason: str) -> InvalidTest:
-            return InvalidTest(f"the run of {task[0].replay} was lost: {reason}")
+        def on_lost(task: _Task, lost: Lost) -> InvalidTest:
+            return InvalidTest(f"the run of {task[0].replay} was lost: {lost.reason}")
 
         outcomes = run_rounds(work, self._rounds(queue, count), limits, on_lost=on_lost)
         with checkpoints, closing(outcomes):
