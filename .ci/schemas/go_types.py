@@ -8,13 +8,15 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from go_modules import module_directory
+
 PACKAGES = {
     "io.k8s.api.": "api/",
     "io.k8s.apimachinery.pkg.": "apimachinery/pkg/",
     "io.k8s.apiextensions-apiserver.pkg.": "apiextensions-apiserver/pkg/",
     "io.k8s.kube-aggregator.pkg.": "kube-aggregator/pkg/",
 }
-"""Where a definition's package lies below a directory of Kubernetes' staging repositories."""
+"""The import path of a definition's package, below ``k8s.io/``."""
 
 _SCALAR = re.compile(r"u?int(8|16|32|64)?|float(32|64)|string|bool|byte")
 _IMPORT = re.compile(r'^\s*(?:import\s+)?(\w+)?\s*"k8s\.io/([^"]+)"', re.MULTILINE)
@@ -24,14 +26,9 @@ _FIELD = re.compile(r'^\t(?:\w+ +)?(\S+) +`[^`]*json:"([^"]*)"[^`]*`', re.MULTIL
 
 
 class GoTypes:
-    """Reads Kubernetes' Go struct definitions to find out how unset fields are serialized.
+    """Reads Kubernetes' Go struct definitions to find out how unset fields are serialized."""
 
-    ``root`` is a directory with checkouts of ``api``, ``apimachinery`` and the other staging
-    repositories.
-    """
-
-    def __init__(self, root: Path) -> None:
-        self._root = root
+    def __init__(self) -> None:
         self._packages: dict[str, _Package] = {}
 
     def written(self, definition: str) -> dict[str, list[str]]:
@@ -87,7 +84,8 @@ class GoTypes:
 
     def _package(self, path: str) -> "_Package":
         if path not in self._packages:
-            self._packages[path] = _Package(self._root / path)
+            module, _, package = path.partition("/")
+            self._packages[path] = _Package(module_directory(module) / package)
         return self._packages[path]
 
 

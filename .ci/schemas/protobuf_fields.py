@@ -1,25 +1,25 @@
 """Generate the table of protobuf field numbers from the Go source of Kubernetes' types.
 
-This is a development tool: ``python .ci/schemas/protobuf_fields.py DIRECTORY``. The
-directory holds checkouts of the Go modules ``api``, ``apimachinery``, ``apiextensions-apiserver``
-and ``kube-aggregator`` side by side. A field's struct tags give its number, its JSON name, and
-whether a zero value is written; its Go type shows whether it is a pointer.
+This is a development tool: ``python .ci/schemas/protobuf_fields.py``.
+A field's struct tags give its number, its JSON name, and whether a zero value is written; its Go
+type shows whether it is a pointer.
 """
 
-import argparse
 import gzip
 import pathlib
 import re
 from typing import Any
 
 import orjson
+from go_modules import module_directory
 
 _PACKAGE = re.compile(r"^(?:import )?(?:(\w+) )?\"(k8s\.io/[^\"]+)\"$")
 _STRUCT = re.compile(r"^type (\w+) struct ?\{(\}?)$")
 _NAMED = re.compile(r"^type (\w+) ([\w.\[\]*]+)$")
 _FIELD = re.compile(r"^\s+(?:(\w+)\s+)?([\w.\[\]*]+)\s+`([^`]*)`")
 _TAG = re.compile(r'(\w+):"([^"]*)"')
-_BETAS = ("/certificates/v1beta1", "/storagemigration/v1beta1")
+# The stable Job has fields of the alpha types of scheduling.
+_PRERELEASES = ("/certificates/v1beta1", "/storagemigration/v1beta1", "/scheduling/v1alpha3")
 _SCALARS = {
     "string": "s",
     "bool": "b",
@@ -50,15 +50,15 @@ _MODULES = ("api", "apimachinery", "apiextensions-apiserver", "kube-aggregator")
 _FILES = ("types.go", "types_jsonschema.go", "group_version.go")
 
 
-def _files(directory: pathlib.Path) -> list[tuple[str, pathlib.Path]]:
+def _files() -> list[tuple[str, pathlib.Path]]:
     found = []
     for module in _MODULES:
-        root = directory / module
+        root = module_directory(module)
         for path in sorted(each for name in _FILES for each in root.rglob(name)):
             package = f"k8s.io/{module}/{path.parent.relative_to(root).as_posix()}"
             version = package.rpartition("/")[2]
             if (
-                re.fullmatch(r"v\d+", version) or package.endswith(_BETAS)
+                re.fullmatch(r"v\d+", version) or package.endswith(_PRERELEASES)
             ) and "test" not in package:
                 found.append((package, path))
     return found
@@ -139,11 +139,9 @@ def _fields(reader: _Reader, struct: str) -> list[list[Any]]:
 
 
 def main() -> None:
-    """Generate ``fields.json.gz`` from the Go module checkouts in the given directory."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("directory", type=pathlib.Path)
+    """Generate ``fields.json.gz``."""
     reader = _Reader()
-    for package, path in _files(parser.parse_args().directory):
+    for package, path in _files():
         reader.read(package, path.read_text())
     data = {}
     for struct in sorted(reader.structs):

@@ -1,29 +1,22 @@
 """A development script that generates the bundled schemas of the built-in kinds.
 
-It reads the v1.36 strict JSON schemas of the installed ``kubernetes-validate`` package, and keeps
-what a server needs, without the descriptions. If ``lightkube-models`` is installed, it also
-compares the table of built-in kinds with those models and prints every difference. They are of a
-later release, so a few differences are expected.
+It reads the OpenAPI document of the Go module ``k8s.io/kubernetes``, and keeps what a server needs,
+without the descriptions. From the Go types it records how unset fields are serialized.
 
-Run ``python .ci/schemas/structure.py`` and commit the file it writes. With ``--types`` it
-also records how Go serializes unset fields. That needs checkouts of ``kubernetes/api``,
-``apimachinery``, ``apiextensions-apiserver`` and ``kube-aggregator`` at that release, side by side.
+Run ``python .ci/schemas/structure.py`` and commit the files it writes.
 """
 
-import argparse
 import gzip
-import importlib.util
 import pathlib
-import re
 import sys
 from typing import Any
 
 import orjson
+from go_modules import module_directory
 from go_types import GoTypes
 
-from kube_actors.api.kinds import BUILTIN
+from kube_actors.api.kinds import BETA, BUILTIN
 
-RELEASE = "v1.36.0"
 _INT_OR_STRING = "io.k8s.apimachinery.pkg.util.intstr.IntOrString"
 _QUANTITY = "io.k8s.apimachinery.pkg.api.resource.Quantity"
 _META = "io.k8s.apimachinery.pkg.apis.meta.v1."
@@ -132,7 +125,7 @@ def references(schema: dict[str, Any]) -> list[str]:
 
 def closure(source: dict[str, Any]) -> dict[str, Any]:
     """Convert the schemas of the served kinds, of their lists, and of every type they refer to."""
-    pending = [kind.schema for kind in BUILTIN.all() if kind.definition is None]
+    pending = [kind.schema for kind in (*BUILTIN.all(), *BETA.all()) if kind.definition is None]
     pending += [name + "List" for name in pending if name + "List" in source]
     pending += _EXTRA_ROOTS
     kept: dict[str, Any] = {}
@@ -144,74 +137,21 @@ def closure(source: dict[str, Any]) -> dict[str, Any]:
     return dict(sorted(kept.items()))
 
 
-def package_path(name: str) -> pathlib.Path:
-    """Return the directory of an installed package, or exit with a hint to install it."""
-    spec = importlib.util.find_spec(name)
-    if spec is None or spec.origin is None:
-        sys.exit(f"{name} is not installed: pip install it, then run this again")
-    return pathlib.Path(spec.origin).parent
-
-
 def write(path: pathlib.Path, content: Any) -> None:
     """Write ``content`` as reproducible gzipped JSON, and print the file's size."""
     path.write_bytes(gzip.compress(orjson.dumps(content), compresslevel=9, mtime=0))
     sys.stdout.write(f"{path.name}: {path.stat().st_size} bytes\n")
 
 
-_RESOURCE = re.compile(r"_api_info = res\.ApiInfo\((.*?)\n    \)", re.DOTALL)
-_IDENTITY = re.compile(r"resource=res\.ResourceDef\('(.*?)', '(.*?)', '(.*?)'\)")
-_PLURAL = re.compile(r"plural='(.*?)'")
-_VERBS = re.compile(r"verbs=\[(.*?)\]")
-_VERB_NAMES = {"post": "create", "put": "update"}
-
-
-def differences(models: pathlib.Path) -> list[str]:
-    """Compare the table of built-in kinds with lightkube's models; return the differences.
-
-    Plural names, scopes and verbs are compared. ``models`` is lightkube's package directory.
-    """
-    found = []
-    for file in sorted((models / "resources").glob("*.py")):
-        for body in _RESOURCE.findall(file.read_text()):
-            identity, plural, verbs = (
-                pattern.search(body) for pattern in (_IDENTITY, _PLURAL, _VERBS)
-            )
-            if "parent=" in body or not (identity and plural and verbs):
-                continue
-            group, version, name = identity.groups()
-            kind = BUILTIN.by_kind(f"{group}/{version}" if group else version, name)
-            if kind is None:
-                continue
-            given = [verb.strip("' ") for verb in verbs[1].split(",")]
-            mine = [verb for verb in given if not verb.startswith("global_")]
-            wanted = sorted(_VERB_NAMES.get(verb, verb) for verb in mine)
-            if plural[1] != kind.plural:
-                found.append(f"{name}: plural {kind.plural}, published {plural[1]}")
-            if wanted != sorted(kind.verbs):
-                found.append(f"{name}: verbs {sorted(kind.verbs)}, published {wanted}")
-            if "global_list" in given and not kind.namespaced:
-                found.append(f"{name}: published as namespaced")
-    return found
-
-
 def main() -> None:
-    """Generate ``structure.json.gz`` (the schemas) and, with ``--types``, ``zeros.json.gz``."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--types", type=pathlib.Path, help="a directory of Go's types")
-    options = parser.parse_args()
-    schemas = package_path("kubernetes_validate") / "kubernetes-json-schema"
-    raw = (schemas / f"{RELEASE}-local-strict" / "_definitions.json").read_bytes()
-    source = orjson.loads(raw)["$defs"]
-    kept = closure(source)
+    """Generate ``structure.json.gz`` and ``zeros.json.gz``."""
+    document = module_directory("kubernetes") / "api/openapi-spec/swagger.json"
+    kept = closure(orjson.loads(document.read_bytes())["definitions"])
     here = pathlib.Path(__file__).resolve().parents[2] / "kube_actors/api/data"
     write(here / "structure.json.gz", kept)
-    if importlib.util.find_spec("lightkube") is not None:
-        for difference in differences(package_path("lightkube.models").parent):
-            sys.stdout.write(f"differs: {difference}\n")
-    if options.types:
-        types = GoTypes(options.types)
-        found = {name: types.written(name) for name in kept if "properties" in kept[name]}
-        write(here / "zeros.json.gz", {name: fields for name, fields in found.items() if fields})
+    types = GoTypes()
+    found = {name: types.written(name) for name in kept if "properties" in kept[name]}
+    write(here / "zeros.json.gz", {name: fields for name, fields in found.items() if fields})
 
 
 if __name__ == "__main__":

@@ -1,8 +1,7 @@
-"""Table of the built-in kinds of Kubernetes v1.36, in discovery order. It is not generated.
+"""Table of the built-in kinds of the newest Kubernetes, in discovery order. It is not generated.
 
-Of the APIs that Kubernetes disables by default, it includes ClusterTrustBundle and
-StorageVersionMigration. The order matters: a resource name without a group, such as ``events``,
-resolves to the first group that has it.
+``releases`` says which of them an earlier version lacks. The order matters: a resource name without
+a group, such as ``events``, resolves to the first group that has it.
 """
 
 from collections.abc import Mapping
@@ -144,8 +143,8 @@ _APPS = (
 )
 
 _ADMISSION = (
-    _cluster("MutatingAdmissionPolicy", (), "mutatingadmissionpolicies"),
-    _cluster("MutatingAdmissionPolicyBinding"),
+    _cluster("MutatingAdmissionPolicy", (), "mutatingadmissionpolicies", (), ("api-extensions",)),
+    _cluster("MutatingAdmissionPolicyBinding", categories=("api-extensions",)),
     _cluster("MutatingWebhookConfiguration", categories=("api-extensions",)),
     _cluster(
         "ValidatingAdmissionPolicy",
@@ -189,6 +188,8 @@ _METRICS = (
 )
 
 _AUTOSCALER_NAMES = ("HorizontalPodAutoscaler", ("hpa",))
+_TRUST_BUNDLE = _cluster("ClusterTrustBundle")
+_MIGRATION = _cluster("StorageVersionMigration", subresources=_STATUS)
 
 GROUPS: tuple[tuple[str, str, tuple[Row, ...]], ...] = (
     ("", "v1", _CORE),
@@ -235,9 +236,12 @@ GROUPS: tuple[tuple[str, str, tuple[Row, ...]], ...] = (
     (
         "certificates.k8s.io",
         "v1",
-        (_cluster("CertificateSigningRequest", ("csr",), "", ("approval", "status")),),
+        (
+            _cluster("CertificateSigningRequest", ("csr",), "", ("approval", "status")),
+            _TRUST_BUNDLE._replace(storage="certificates.k8s.io/v1beta1"),
+            Row("PodCertificateRequest", subresources=_STATUS),
+        ),
     ),
-    ("certificates.k8s.io", "v1beta1", (_cluster("ClusterTrustBundle"),)),
     (
         "networking.k8s.io",
         "v1",
@@ -265,7 +269,7 @@ GROUPS: tuple[tuple[str, str, tuple[Row, ...]], ...] = (
         "v1",
         (
             _cluster("CSIDriver"),
-            _cluster("CSINode"),
+            _cluster("CSINode", subresources=_STATUS),
             Row("CSIStorageCapacity", (), "csistoragecapacities"),
             _cluster("StorageClass", ("sc",), "storageclasses"),
             _cluster("VolumeAttachment", subresources=_STATUS),
@@ -287,6 +291,7 @@ GROUPS: tuple[tuple[str, str, tuple[Row, ...]], ...] = (
         "v1",
         (
             _cluster("DeviceClass", (), "deviceclasses"),
+            _cluster("DeviceTaintRule", subresources=_STATUS),
             Row("ResourceClaim", subresources=_STATUS),
             Row("ResourceClaimTemplate"),
             _cluster("ResourceSlice"),
@@ -302,8 +307,14 @@ GROUPS: tuple[tuple[str, str, tuple[Row, ...]], ...] = (
     ),
     (
         "storagemigration.k8s.io",
-        "v1beta1",
-        (_cluster("StorageVersionMigration", subresources=_STATUS),),
+        "v1",
+        (_MIGRATION._replace(storage="storagemigration.k8s.io/v1beta1"),),
     ),
     ("metrics.k8s.io", "v1beta1", _METRICS),
 )
+
+BETA_GROUPS: tuple[tuple[str, str, tuple[Row, ...]], ...] = (
+    ("certificates.k8s.io", "v1beta1", (_TRUST_BUNDLE,)),
+    ("storagemigration.k8s.io", "v1beta1", (_MIGRATION,)),
+)
+"""Served only on request. As in Kubernetes 1.37, the stable kinds are stored in these versions."""

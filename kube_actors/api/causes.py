@@ -106,6 +106,11 @@ class Cause:
         return cls._made("FieldValueInvalid", path, f"Invalid value: {show(value)}", detail)
 
     @classmethod
+    def invalid_unshown(cls, path: str, detail: str) -> "Cause":
+        """Make the error for an invalid value that is too large or too secret to show."""
+        return cls._made("FieldValueInvalid", path, "Invalid value", detail)
+
+    @classmethod
     def type_invalid(cls, path: str, value: Any, detail: str = "") -> "Cause":
         """Make the error for a value whose type differs from the schema's."""
         return cls._made("FieldValueTypeInvalid", path, f"Invalid value: {show(value)}", detail)

@@ -329,10 +329,11 @@ class Kinds:
     def storage(self, kind: Kind) -> Kind:
         """Return the ``Kind`` at the storage version of ``kind``, which may be ``kind`` itself.
 
-        A custom kind may be stored at a version that is not served.
+        A kind may be stored at a version that is not served.
         """
         if kind.custom is None or not kind.storage:
-            return self.by_kind(kind.storage_api_version, kind.kind) or kind
+            name = (kind.storage_api_version, kind.kind)
+            return self.by_kind(*name) or BETA.by_kind(*name) or kind
         return attrs.evolve(
             kind,
             version=kind.storage.rpartition("/")[2],
@@ -419,4 +420,7 @@ def _kind(group: str, version: str, row: kinds_builtin.Row) -> Kind:
 
 BUILTIN = Kinds(
     _kind(group, version, row) for group, version, rows in kinds_builtin.GROUPS for row in rows
+)
+BETA = Kinds(
+    _kind(group, version, row) for group, version, rows in kinds_builtin.BETA_GROUPS for row in rows
 )

@@ -109,9 +109,7 @@ def build_server(actor: Actor, config: ApiServerConfig, store: Store | None) -> 
 
     def kind_of(group: str, plural: str) -> errors.Named:
         kinds: list[Kind] = [
-            kind
-            for kind in config.kinds.all()
-            if kind.group == group and kind.plural == plural and not kind.storage
+            kind for kind in config.kinds.all() if kind.group == group and kind.plural == plural
         ]
         return kinds[0] if kinds else errors.Resource(group, plural)
 

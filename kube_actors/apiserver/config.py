@@ -10,7 +10,7 @@ from attrs.validators import ge, gt
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Actor, Address
-from kube_actors.api import BUILTIN, Kinds, Object
+from kube_actors.api import DEFAULT_RELEASE, Kinds, Object, Release
 from kube_actors.apiserver.admission_functions import AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
@@ -78,12 +78,12 @@ class ApiServerConfig:
     """
 
     stores: tuple[Address, ...]
-    kinds: Kinds = BUILTIN
+    release: Release = DEFAULT_RELEASE
+    kinds: Kinds = attrs.Factory(lambda self: self.release.kinds, takes_self=True)
     service_cidr: str = "127.96.0.0/16"
     node_port_range: tuple[int, int] = (30000, 32767)
     advertise_address: str = ""
     advertise_port: int = 6443
-    version: str = "v1.36.0"
     issuer: str = "https://kubernetes.default.svc.cluster.local"
     authority_pem: bytes = b""
     service_account_key_pem: bytes = attrs.field(default=b"", repr=False)
@@ -91,8 +91,8 @@ class ApiServerConfig:
     token_issuers: tuple[TokenIssuer, ...] = ()
     admission_plugins: tuple[str, ...] = ()
     disabled_admission_plugins: frozenset[str] = frozenset()
-    feature_gates: frozenset[str] = frozenset({"ClusterTrustBundleProjection"})
-    """The gates whose fields are kept, although Kubernetes has them off by default."""
+    feature_gates: frozenset[str] = attrs.Factory(lambda self: self.release.gates, takes_self=True)
+    """The gates that are on, of those that are off in some version of Kubernetes."""
     admission_functions: tuple[AdmissionFunction, ...] = ()
     coroutine_pods: CoroutinePods | None = None
     dual_stack: bool = False

@@ -203,7 +203,8 @@ async def _serve(
     access = attributes(target, request.query)
     wanted = request.credentials.impersonate
     if wanted is not None:
-        user = impersonate(server.authorizer, user, wanted, access)
+        constrained = "ConstrainedImpersonation" in server.config.feature_gates
+        user = impersonate(server.authorizer, user, wanted, access, constrained=constrained)
         if audit is not None:
             audit.acts_as(user)
     await _authorize(server, user, access, audit)

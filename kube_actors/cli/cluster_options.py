@@ -120,6 +120,7 @@ class ClusterOptions:
             protocol=protocol_of(options),
             local_images=options["local_images"],
             extra_mounts=options["extra_mounts"],
+            kubernetes_version=options["kubernetes_version"],
         )
         return with_options(**overrides)
 

@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 import click
 
+from kube_actors.api import DEFAULT_RELEASE, SUPPORTED_VERSIONS, release_of
 from kube_actors.cli.parameters import InputPath, Number, UserPath
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -96,7 +97,25 @@ etcd_listener = together(
 """Adds the options of the etcd endpoint: its address and who may connect."""
 
 
+def _version(context: click.Context, option: click.Parameter, text: str) -> str:
+    try:
+        release_of(text)
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from None
+    return text
+
+
+kubernetes_version = click.option(
+    "--kubernetes-version",
+    default=DEFAULT_RELEASE.minor,
+    show_default=True,
+    metavar="VERSION",
+    callback=_version,
+    help=f"The version of Kubernetes, whose kinds and feature gates apply: {SUPPORTED_VERSIONS}.",
+)
+
 api = together(
+    kubernetes_version,
     click.option(
         "--authentication-config",
         type=FILE,

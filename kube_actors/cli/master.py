@@ -6,6 +6,7 @@ from typing import Any
 import anyio
 import click
 
+from kube_actors.api import release_of
 from kube_actors.cli.default_directory import kubeconfig_advice
 from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.etcd.listener import listen_of, serve_master
@@ -62,6 +63,7 @@ def run_master_process(*, backend: str, **given: Any) -> None:
             scheduler=scheduler_of(given),
             timings=Timings.quick() if given["quick"] else Timings(),
             raft=raft,
+            release=release_of(given["kubernetes_version"]),
         )
         master = MasterProcess(options)
     kubeconfig: Path = given["kubeconfig"] or data_dir / "kubeconfig"

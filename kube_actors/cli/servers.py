@@ -25,7 +25,7 @@ _CLUSTER_SECTIONS: Final = {
     "Pods and nodes": "--images --local-images --pod-network --pod-access --ip-family --dns "
     "--allow-host-port --extra-mount --isolation --cri-socket --stages --eviction-*",
     "Control plane": "--listen --kubeconfig --quick --skip-idle --controllers --scheduler* "
-    "--enable-admission-plugins --authentication-config --event-ttl",
+    "--kubernetes-version --enable-admission-plugins --authentication-config --event-ttl",
     "Store": "--raft --protocol* --store-quota --store* --etcd-*",
     "Logs": "--log-* --audit-*",
 }

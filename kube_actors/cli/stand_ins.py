@@ -8,6 +8,7 @@ from typing import Any, Final
 import click
 from attrs import evolve
 
+from kube_actors.api import release_of
 from kube_actors.cli.cluster_options import ClusterOptions
 from kube_actors.cli.errors import as_usage_error
 from kube_actors.cli.flags import NODE_OPTIONS
@@ -17,7 +18,10 @@ from kube_actors.cluster import Cluster, InvalidConfig
 from kube_actors.cluster.kind_replacement import describe_cluster, wait_for_defaults
 from kube_actors.cluster.stand_ins import Envtest, Kind
 
-_OF_EVERY_TOOL: Final = ("tool", "command", "skip_idle", "backend", "log_level", "log_format")
+_OF_EVERY_TOOL: Final = (
+    *("tool", "command", "skip_idle", "backend", "log_level", "log_format"),
+    "kubernetes_version",
+)
 _OF_KIND: Final = (
     *("config", "masters", "nodes", "images", "stages", "manifests", *NODE_OPTIONS),
     *("pod_network", "ip_family", "dns", "allow_host_ports"),
@@ -34,7 +38,7 @@ def tool_of(options: ClusterOptions) -> Envtest | Kind:
             return _kind(options)
     _reject_options_except("controllers", reason="the suite configures each of its control planes")
     with as_usage_error(InvalidConfig):
-        return Envtest(options.controllers())
+        return Envtest(options.controllers(), release=release_of(options["kubernetes_version"]))
 
 
 def _kind(options: ClusterOptions) -> Kind:
@@ -56,6 +60,13 @@ def _kind(options: ClusterOptions) -> Kind:
 async def _running_cluster(
     options: ClusterOptions, arguments: dict[str, Any]
 ) -> AsyncIterator[Cluster]:
+    if options.is_given("kubernetes_version") and (tagged := arguments.get("kubernetes_version")):
+        wanted = release_of(options["kubernetes_version"]).minor
+        if release_of(tagged).minor != wanted:
+            raise InvalidConfig(
+                f"its node image is of Kubernetes {tagged}, but --kubernetes-version is {wanted}: "
+                "omit one of them"
+            )
     cluster = options.cluster(
         timings=evolve(options.timings(), paced_controllers=True), **arguments
     )

@@ -21,6 +21,7 @@ from kube_actors.actor import (
     MemoryNetwork,
     Restart,
 )
+from kube_actors.api import DEFAULT_RELEASE
 from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig
@@ -141,6 +142,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             your Docker login; by default unless ``listen`` lets other machines reach the cluster.
         extra_mounts: Paths of the machine that ``hostPath`` volumes reach on every node with real
             pods, each as "PATH[:NODE_PATH][:ro]". Any other host path is the node's own.
+        kubernetes_version: The version whose kinds and feature gates the cluster has: "1.34" to
+            "1.37", with or without a patch number.
 
     Raises:
         InvalidConfig: An argument is invalid, or the machine cannot run or isolate real pods.
@@ -197,6 +200,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         protocol: "type[Node] | Protocol | str | None" = None,
         local_images: bool | ImagePolicy | None = None,
         extra_mounts: Sequence[str] = (),
+        kubernetes_version: str = DEFAULT_RELEASE.minor,
     ) -> None:
         super().__init__()
         check_node_defaults(nodes, runtime, isolation)
@@ -225,6 +229,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             schedules=scheduler is not False,
             allow_host_ports=allow_host_ports,
             local_images=local_images,
+            release=kubernetes_version,
             **pod_network_settings(pod_network),
         )
         store, self._memory = StoreChoice(protocol, engine, disk, snapshot), Memory()

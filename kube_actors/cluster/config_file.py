@@ -101,6 +101,9 @@ class ClusterFile:
         default=None, metadata=_about("Detect failures in seconds instead of minutes.")
     )
     seed: int | None = field(default=None, metadata=_about("The seed of all randomness."))
+    kubernetes_version: str | None = field(
+        default=None, metadata=_about('The version of Kubernetes, as a string such as "1.36".')
+    )
     admission_plugins: tuple[str, ...] | None = field(
         default=None, metadata=_about("Plugins that are off by default.")
     )

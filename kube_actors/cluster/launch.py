@@ -102,6 +102,7 @@ def _start_node(
         lazy_leases=lazy_leases,
         awaits_attachments=attaches,
         image_policy=config.image_policy,
+        release=config.release,
     )
     if run.plan.programs and not node.real:
         node = attrs.evolve(node, programs=run.program_wiring())

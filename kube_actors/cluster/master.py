@@ -128,6 +128,7 @@ def api_config(config: ClusterConfig, wiring: PodNetwork, keys: ClusterKeys) -> 
     """Return the configuration shared by all API servers of a single-process cluster."""
     return ApiServerConfig(
         stores=(Address("store/1"),),
+        release=config.release,
         service_cidr=wiring.plan.services,
         relocates=True,
         pod_cidrs={
@@ -333,6 +334,7 @@ def _children(plan: MasterPlan, machine: Machine, load_balancer: ApiLoadBalancer
             node_grace_s=timings.node_grace_s,
             node_monitor_s=timings.node_monitor_s,
             kinds=plan.api.kinds,
+            feature_gates=plan.api.feature_gates,
             paced=timings.paced_controllers,
             dual_stack=plan.api.dual_stack,
             ipv6_alone=":" in plan.api.service_cidr,

@@ -21,7 +21,7 @@ from kube_actors.actor import (
     RestrictedNetwork,
     Supervisor,
 )
-from kube_actors.api import CNI_LABEL, StatusError
+from kube_actors.api import CNI_LABEL, DEFAULT_RELEASE, Release, StatusError
 from kube_actors.client import Client, LazyLeases, ShutDown, read_manifest
 from kube_actors.cluster.address_rules import node_may_reach, node_of
 from kube_actors.cluster.addresses import PodNetwork, pods_dns
@@ -68,6 +68,7 @@ class NodePlan:
     awaits_attachments: bool = True
     hosts: Mapping[str, str] = attrs.field(factory=dict)
     image_policy: ImagePolicy | None = None
+    release: Release = DEFAULT_RELEASE
 
     @property
     def name(self) -> str:
@@ -269,6 +270,7 @@ async def _run_kubelet(
         pod_cidr=plan.pod_cidr,
         node_ip=plan.address,
         dual_stack=plan.dual_stack,
+        release=plan.release,
         cluster_dns=plan.dns,
         hosts=plan.hosts,
         extra_mounts=tuple(map(ExtraMount.parse, spec.extra_mounts)),

@@ -12,7 +12,7 @@ from kube_actors.api import Object, StatusError, container_statuses
 from kube_actors.client import Client
 from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.stale_status import RESOURCES, WRITERS, is_ready, key_of, overstated
-from kube_actors.node import KUBELET_VERSION
+from kube_actors.node import KUBELET_SUFFIX
 
 logger = logging.getLogger(__name__)
 
@@ -81,8 +81,8 @@ async def _retire_absent_nodes(client: Client, machines: Mapping[str, Machine]) 
     """Do at once what the node controller would do after its grace period."""
     for node in filter(is_ready, await _list(client, "nodes")):
         name = node["metadata"]["name"]
-        was_ours = node["status"].get("nodeInfo", {}).get("kubeletVersion") == KUBELET_VERSION
-        if was_ours and f"node/{name}" not in machines:
+        version = node["status"].get("nodeInfo", {}).get("kubeletVersion", "")
+        if version.endswith(KUBELET_SUFFIX) and f"node/{name}" not in machines:
             pods = await client.list("pods", field_selector=f"spec.nodeName={name}")
             for pod in filter(is_ready, pods.get("items") or ()):
                 await _set_ready(client, {"apiVersion": "v1", "kind": "Pod", **pod}, "False")

@@ -6,7 +6,7 @@ from typing import Any, Protocol
 from attrs import field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import BUILTIN, Kinds
+from kube_actors.api import BUILTIN, DEFAULT_RELEASE, Kinds
 from kube_actors.client import ElectionTimes, LazyLeases
 
 USER = "system:kube-controller-manager"
@@ -95,6 +95,7 @@ class ControllersConfig:
     elects: bool = True
     paced: bool = False
     kinds: Kinds = BUILTIN
+    feature_gates: frozenset[str] = DEFAULT_RELEASE.gates
 
     def __attrs_post_init__(self) -> None:
         if not self.apiservers:

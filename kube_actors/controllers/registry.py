@@ -8,7 +8,7 @@ from kube_actors.controllers.access.bootstrap_tokens import BOOTSTRAP_SIGNER, TO
 from kube_actors.controllers.access.clusterrole_aggregation import CLUSTERROLE_AGGREGATION
 from kube_actors.controllers.access.policy_types import POLICY_TYPES
 from kube_actors.controllers.access.secret_tokens import secret_tokens
-from kube_actors.controllers.autoscaling.autoscaler import AUTOSCALER
+from kube_actors.controllers.autoscaling.autoscaler import AUTOSCALER, AUTOSCALER_TO_ZERO
 from kube_actors.controllers.certificates.requests import certificate_requests
 from kube_actors.controllers.config import ControllersConfig
 from kube_actors.controllers.custom import CustomController
@@ -83,7 +83,7 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
         DISRUPTION,
         PVC_PROTECTION,
         PV_PROTECTION,
-        AUTOSCALER,
+        AUTOSCALER_TO_ZERO if "HPAScaleToZero" in config.feature_gates else AUTOSCALER,
         CLUSTERROLE_AGGREGATION,
         POLICY_TYPES,
         secret_tokens(config.sign_token, config.root_certificate),

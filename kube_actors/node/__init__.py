@@ -11,7 +11,7 @@ path confinement, and a pod without a node.
 from typing import TYPE_CHECKING
 
 from kube_actors._base.lazy import lazy_exports
-from kube_actors.node.config import DEFAULT_CAPACITY, KUBELET_VERSION, ExtraMount, KubeletConfig
+from kube_actors.node.config import DEFAULT_CAPACITY, KUBELET_SUFFIX, ExtraMount, KubeletConfig
 from kube_actors.node.images import BUILTIN_IMAGES, Catalogue, Image
 from kube_actors.node.kubelet import run_kubelet
 from kube_actors.node.name_files import hostname_of, names_of
@@ -40,7 +40,7 @@ __all__ = [
     "DEFAULT_CAPACITY",
     "HEARTBEAT_SLOTS",
     "Image",
-    "KUBELET_VERSION",
+    "KUBELET_SUFFIX",
     "KubeletConfig",
     "ExtraMount",
     "PodCondition",

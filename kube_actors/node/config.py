@@ -14,11 +14,13 @@ from attrs import Factory, field
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Address
+from kube_actors.api import DEFAULT_RELEASE, Release
 from kube_actors.client import LazyLeases
 from kube_actors.node.runtimes import ContainerRuntime
 from kube_actors.node.thresholds import Threshold
 
-KUBELET_VERSION = "v1.36.0-kube-actors"
+KUBELET_SUFFIX = "-kube-actors"
+"""Ends the version that our kubelets report."""
 DEFAULT_CAPACITY: Mapping[str, str] = {
     "cpu": "4",
     "ephemeral-storage": "100Gi",
@@ -84,6 +86,7 @@ class KubeletConfig:
     pod_cidr: str = "10.244.0.0/24"
     node_ip: str = "127.0.0.1"
     dual_stack: bool = False
+    release: Release = DEFAULT_RELEASE
     cluster_dns: tuple[str, ...] = ()
     cluster_domain: str = "cluster.local"
     labels: Mapping[str, str] = field(factory=dict)

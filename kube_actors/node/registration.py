@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
 from kube_actors.api import HEALTHY_CONDITIONS, Object, new_condition, stacked
-from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
+from kube_actors.node.config import KUBELET_SUFFIX, KubeletConfig
 from kube_actors.node.images import ARCHITECTURE
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
 
@@ -164,8 +164,8 @@ def node_status(
             "bootID": config.node_name,
             "containerRuntimeVersion": f"{runtime.name}://{runtime.version}",
             "kernelVersion": platform.release() if runtime.uses_files else "kube-actors",
-            "kubeProxyVersion": KUBELET_VERSION,
-            "kubeletVersion": KUBELET_VERSION,
+            "kubeProxyVersion": f"{config.release}{KUBELET_SUFFIX}",
+            "kubeletVersion": f"{config.release}{KUBELET_SUFFIX}",
             "machineID": config.node_name,
             "operatingSystem": "linux",
             "osImage": _OS_IMAGE,

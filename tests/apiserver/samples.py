@@ -14,6 +14,7 @@ from cryptography.x509.oid import NameOID
 from kube_actors.api import Kind
 from tests.api.objects import VALID
 from tests.apiserver.admission.test_trust_bundles import ROOT
+from tests.support.pod_certificates import request_spec
 
 _HOOK = {
     "name": "hook.example.com",
@@ -72,8 +73,10 @@ _BODIES: dict[tuple[str, str], dict[str, Any]] = {
             "parentRef": {"resource": "services", "namespace": "default", "name": "web"},
         },
     },
-    ("certificates.k8s.io/v1beta1", "ClusterTrustBundle"): {"spec": {"trustBundle": ROOT}},
-    ("storagemigration.k8s.io/v1beta1", "StorageVersionMigration"): {
+    ("certificates.k8s.io/v1", "ClusterTrustBundle"): {"spec": {"trustBundle": ROOT}},
+    ("certificates.k8s.io/v1", "PodCertificateRequest"): {"spec": request_spec()},
+    ("resource.k8s.io/v1", "DeviceTaintRule"): {"spec": {"taint": {"key": "a", "effect": "None"}}},
+    ("storagemigration.k8s.io/v1", "StorageVersionMigration"): {
         "spec": {"resource": {"group": "", "resource": "pods"}}
     },
     ("networking.k8s.io/v1", "ServiceCIDR"): {"spec": {"cidrs": ["192.0.2.0/24"]}},

@@ -234,7 +234,7 @@ async def test_kubectl_creates_with_protobuf_and_learns_what_is_served(tmp_path:
         assert (await kubectl("auth", "can-i", "create", "pods")).strip() == "yes"
         assert "no" in (await s.run("auth", "can-i", "create", "pods", "--as", "bob"))[1]
         assert "admin" in await kubectl("auth", "whoami")
-        assert "v1.36" in await kubectl("version")
+        assert "Server Version: v1.37" in await kubectl("version")
         assert "ok" in await kubectl("get", "--raw", "/readyz")
         assert "deleted" in await kubectl("delete", "pod", "p", "--wait=true")
         await kubectl("wait", "--for=delete", "pod/p", "--timeout=120s")

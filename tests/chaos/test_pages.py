@@ -99,7 +99,7 @@ async def test_a_probes_path_gets_the_kubelets_headers_and_other_pages_a_visitor
     common = {"Accept": "*/*", "Connection": "close"}
     assert dict(site.requests) == {
         "/": {"Host": "shop.test", "User-Agent": "kube-actors", **common},
-        "/health": {"Host": "10.0.0.7:80", "User-Agent": "kube-probe/1.36", **common},
+        "/health": {"Host": "10.0.0.7:80", "User-Agent": "kube-probe/1.37", **common},
     }
 
 

@@ -14,7 +14,7 @@ from tests.cluster.few_controllers import small_cluster
 from tests.node.whole import condition
 
 pytestmark = pytest.mark.anyio
-MIGRATION = """{apiVersion: storagemigration.k8s.io/v1beta1, kind: StorageVersionMigration,
+MIGRATION = """{apiVersion: storagemigration.k8s.io/v1, kind: StorageVersionMigration,
 metadata: {name: m}, spec: {resource: {group: a.io, resource: cups}}}"""
 AWAY = """{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration,
 metadata: {name: away}, webhooks: [{name: a.b.io, sideEffects: None, admissionReviewVersions: [v1],

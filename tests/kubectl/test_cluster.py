@@ -34,7 +34,7 @@ def test_resources_and_versions_are_discovered(kubectl: Kubectl) -> None:
     assert "deploy" in resources
     versions = kubectl("api-versions").split()
     assert {"v1", "apps/v1", "batch/v1", "networking.k8s.io/v1", "policy/v1"} <= set(versions)
-    assert "v1.36" in kubectl("version")
+    assert "v1.37" in kubectl("version")
 
 
 def test_health_is_shown_check_by_check(kubectl: Kubectl) -> None:

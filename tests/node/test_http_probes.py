@@ -115,7 +115,7 @@ async def test_a_server_that_closes_during_the_handshake_is_an_eof(alert: str) -
 async def test_a_hook_is_content_with_any_answer_but_not_with_none() -> None:
     async with serving() as server:
         assert await server.ask("/ill", hook=True) == ""
-        assert "User-Agent: kube-lifecycle/1.36" in server.heard
+        assert "User-Agent: kube-lifecycle/1.37" in server.heard
         with pytest.raises(ProbeFailed, match="EOF"):
             await server.ask("/silent", hook=True)
 
@@ -166,7 +166,7 @@ async def test_the_request_is_well_formed_whatever_the_pod_says() -> None:
         assert server.heard == [
             "GET /a%20b?c=é HTTP/1.1",
             "Host: web",
-            "User-Agent: kube-probe/1.36",
+            "User-Agent: kube-probe/1.37",
             "X: 1",
             "X: 2",
             "Connection: close",

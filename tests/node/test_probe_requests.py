@@ -49,7 +49,7 @@ def test_no_path_breaks_out_of_the_request_line(path: str) -> None:
 def test_headers_are_canonical_and_sorted_and_some_are_sent_once() -> None:
     assert head(request()) == [
         "Host: [::1]:80",
-        "User-Agent: kube-probe/1.36",
+        "User-Agent: kube-probe/1.37",
         "Accept: */*",
         "Connection: close",
     ]

@@ -5,7 +5,7 @@ is idempotent and never mutates its argument. Defaults that need a clock, an add
 object belong to admission instead.
 """
 
-from kube_actors.api.copy_on_write import Edit, edited
+from kube_actors.api.copy_on_write import Edit, edited, filled
 from kube_actors.api.defaults import cluster, network, pods, workloads
 from kube_actors.api.defaults.zero_values import held
 from kube_actors.api.kinds import Kind, Object
@@ -37,6 +37,9 @@ _RULES: dict[tuple[str, str], Edit] = {
     ("batch/v1", "CronJob"): _in_spec(workloads.cron_job_spec),
     ("autoscaling/v2", "HorizontalPodAutoscaler"): _in_spec(workloads.autoscaler_spec),
     ("autoscaling/v1", "HorizontalPodAutoscaler"): workloads.autoscaler_v1,
+    ("certificates.k8s.io/v1", "PodCertificateRequest"): _in_spec(
+        lambda spec: filled(spec, {"maxExpirationSeconds": 86400})
+    ),
     ("discovery.k8s.io/v1", "EndpointSlice"): network.endpoint_slice,
     ("networking.k8s.io/v1", "NetworkPolicy"): _in_spec(network.network_policy_spec),
     ("networking.k8s.io/v1", "IngressClass"): network.ingress_class,

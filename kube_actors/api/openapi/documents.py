@@ -15,10 +15,11 @@ import orjson
 from kube_actors.api.kinds import Group, Kind, Kinds
 from kube_actors.api.openapi import paths as openapi_paths
 from kube_actors.api.openapi import schemas as openapi_schemas
+from kube_actors.api.releases import DEFAULT_RELEASE
 
 Document = dict[str, Any]
 TITLE = "Kubernetes"
-VERSION = "v1.36.0"
+VERSION = str(DEFAULT_RELEASE)
 
 
 def root_path(group: str, version: str) -> str:

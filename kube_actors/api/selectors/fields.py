@@ -51,6 +51,11 @@ _SELECTABLE: dict[tuple[str, str], tuple[str, ...]] = {
     ("batch", "jobs"): ("status.successful",),
     ("certificates.k8s.io", "certificatesigningrequests"): ("spec.signerName",),
     ("certificates.k8s.io", "clustertrustbundles"): ("spec.signerName",),
+    ("certificates.k8s.io", "podcertificaterequests"): (
+        "spec.signerName",
+        "spec.podName",
+        "spec.nodeName",
+    ),
     ("resource.k8s.io", "resourceslices"): ("spec.nodeName", "spec.driver"),
 }
 _FALSE_WHEN_ABSENT = frozenset({"spec.hostNetwork", "spec.unschedulable"})

@@ -4,7 +4,7 @@ Generation, status and the fields that an update may not touch are set here for 
 upstream does. Pure: time and identity are arguments.
 """
 
-from kube_actors.api.strategy.feature_gates import apply_feature_gates
+from kube_actors.api.strategy.feature_gates import apply_feature_gates, gated_defaults
 from kube_actors.api.strategy.normal_form import normalized
 from kube_actors.api.strategy.preparation import (
     LOCALLY_AVAILABLE,
@@ -17,6 +17,7 @@ from kube_actors.api.strategy.preparation import (
 __all__ = [
     "LOCALLY_AVAILABLE",
     "apply_feature_gates",
+    "gated_defaults",
     "normalized",
     "counts_generation",
     "graceful_deletion_s",

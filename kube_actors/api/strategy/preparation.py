@@ -5,13 +5,14 @@ of ``status`` keeps everything else, and ``metadata.generation`` counts changes 
 state.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from kube_actors.api.copy_on_write import Tree, dropped, edited, edited_each, filled, only, replaced
 from kube_actors.api.defaults import default_status
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.names import decimal_of
+from kube_actors.api.releases import DEFAULT_RELEASE
 from kube_actors.api.strategy import pods as strategy_pods
 from kube_actors.api.strategy.services import kept_allocations, with_families
 from kube_actors.api.validation import own_labels
@@ -36,6 +37,7 @@ _GENERATION = {
     ("networking.k8s.io", "NetworkPolicy"),
     ("policy", "PodDisruptionBudget"),
     ("resource.k8s.io", "DeviceClass"),
+    ("resource.k8s.io", "DeviceTaintRule"),
     ("resource.k8s.io", "ResourceSlice"),
     ("scheduling.k8s.io", "PriorityClass"),
     ("storage.k8s.io", "CSIDriver"),
@@ -58,20 +60,25 @@ _LABELS_KEPT = {("apps", "Deployment")}
 _METADATA_KEPT = {
     ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy"),
     ("apiregistration.k8s.io", "APIService"),
+    ("certificates.k8s.io", "PodCertificateRequest"),
     ("flowcontrol.apiserver.k8s.io", "FlowSchema"),
     ("flowcontrol.apiserver.k8s.io", "PriorityLevelConfiguration"),
     ("networking.k8s.io", "ServiceCIDR"),
+    ("resource.k8s.io", "DeviceTaintRule"),
     ("resource.k8s.io", "ResourceClaim"),
+    ("storage.k8s.io", "CSINode"),
     ("storage.k8s.io", "VolumeAttachment"),
 }
 LOCALLY_AVAILABLE = ("True", "Local", "Local APIServices are always available")
 """Status, reason and message of the condition ``Available`` of an APIService without a Service."""
 
 
-def counts_generation(kind: Kind) -> bool:
+def counts_generation(kind: Kind, gates: Collection[str] = DEFAULT_RELEASE.gates) -> bool:
     """Check whether ``metadata.generation`` is kept for this kind."""
     if kind.definition is not None:
         return True
+    if kind.kind == "HorizontalPodAutoscaler":
+        return "HPAGeneration" in gates
     return (kind.group, kind.kind) in _GENERATION or (kind.group, "*") in _GENERATION
 
 
@@ -81,7 +88,9 @@ def _fresh_status(kind: Kind, obj: Object) -> Object:
     return {**obj, "status": default_status(kind, {})}
 
 
-def prepare_for_create(kind: Kind, obj: Object) -> Object:
+def prepare_for_create(
+    kind: Kind, obj: Object, gates: Collection[str] = DEFAULT_RELEASE.gates
+) -> Object:
     """Prepare a new object for validation: reset its status and set generation 1.
 
     ``metadata`` must have its name, namespace, uid and creationTimestamp already. Fields that
@@ -94,7 +103,7 @@ def prepare_for_create(kind: Kind, obj: Object) -> Object:
         "selfLink",
         "resourceVersion",
     )
-    if counts_generation(kind) and kind.kind != "CSIDriver":
+    if counts_generation(kind, gates) and kind.kind != "CSIDriver":
         metadata = {**metadata, "generation": 1}
     obj = replaced(obj, "metadata", _owned_once(metadata))
     if kind.has_status and not _keeps_status(kind):
@@ -204,7 +213,13 @@ _CREATE: dict[tuple[str, str], Callable[[Object], Object]] = {
 }
 
 
-def prepare_for_update(kind: Kind, new: Object, old: Object, subresource: str = "") -> Object:
+def prepare_for_update(
+    kind: Kind,
+    new: Object,
+    old: Object,
+    subresource: str = "",
+    gates: Collection[str] = DEFAULT_RELEASE.gates,
+) -> Object:
     """Prepare an updated object for validation, given the stored object ``old``.
 
     An empty ``subresource`` means the main resource. ``status`` updates only the status, labels,
@@ -232,7 +247,7 @@ def prepare_for_update(kind: Kind, new: Object, old: Object, subresource: str = 
     keep = _UPDATE.get((kind.group, kind.kind))
     if keep is not None:
         new = keep(new, old)
-    return _with_generation(kind, new, old)
+    return _with_generation(kind, new, old) if counts_generation(kind, gates) else new
 
 
 def _kept_metadata(new: Object, old: Object, subresource: str) -> Tree:
@@ -271,8 +286,6 @@ def _status_update(kind: Kind, new: Object, old: Object) -> Object:
 
 
 def _with_generation(kind: Kind, new: Object, old: Object) -> Object:
-    if not counts_generation(kind):
-        return new
     generation = (old.get("metadata") or {}).get("generation", 0)
     if _counted(kind, new) != _counted(kind, old):
         generation += 1

@@ -2,7 +2,16 @@
 
 from kube_actors.api.conditions import find_condition
 from kube_actors.api.tables.durations import age
-from kube_actors.api.tables.formatting import NONE, UNSET, Object, meta, name, spec, status
+from kube_actors.api.tables.formatting import (
+    NONE,
+    UNSET,
+    Object,
+    labels_text,
+    meta,
+    name,
+    spec,
+    status,
+)
 from kube_actors.api.tables.printer import Printer, Row
 
 _MODES = {
@@ -198,6 +207,20 @@ def _trust_bundle(obj: Object, now_s: float) -> Row:
     return {"Name": name(obj), "SignerName": spec(obj).get("signerName") or NONE}
 
 
+def _pod_certificate_request(obj: Object, now_s: float) -> Row:
+    found = spec(obj)
+    states = ["Pending", *(each.get("type") for each in status(obj).get("conditions") or ())]
+    return {
+        "Name": name(obj),
+        "PodName": found.get("podName", ""),
+        "ServiceAccountName": found.get("serviceAccountName", ""),
+        "NodeName": found.get("nodeName", ""),
+        "SignerName": found.get("signerName", ""),
+        "State": states[-1],
+        "+UnverifiedUserAnnotations": labels_text(found.get("unverifiedUserAnnotations")),
+    }
+
+
 def _migration(obj: Object, now_s: float) -> Row:
     resource = spec(obj).get("resource") or {}
     return {
@@ -239,6 +262,7 @@ PRINTERS = {
     ("admissionregistration.k8s.io", "mutatingwebhookconfigurations"): _WEBHOOKS,
     ("admissionregistration.k8s.io", "validatingwebhookconfigurations"): _WEBHOOKS,
     ("certificates.k8s.io", "clustertrustbundles"): Printer.of(_trust_bundle),
+    ("certificates.k8s.io", "podcertificaterequests"): Printer.of(_pod_certificate_request),
     ("storagemigration.k8s.io", "storageversionmigrations"): Printer.of(_migration),
     ("certificates.k8s.io", "certificatesigningrequests"): Printer.of(_signing_request),
     ("", "persistentvolumes"): Printer.of(_volume),

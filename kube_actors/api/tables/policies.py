@@ -1,6 +1,6 @@
 """The ``kubectl get`` table columns of admission policies, flow control and DRA kinds."""
 
-from kube_actors.api.tables.durations import age
+from kube_actors.api.tables.durations import age, since
 from kube_actors.api.tables.formatting import (
     NONE,
     UNSET,
@@ -105,6 +105,18 @@ def _resource_slice(obj: Object, now_s: float) -> Row:
     }
 
 
+def _taint_rule(obj: Object, now_s: float) -> Row:
+    taint = spec(obj).get("taint") or {}
+    return {
+        "Name": name(obj),
+        "Key": taint.get("key", ""),
+        "Value": taint.get("value", ""),
+        "Effect": taint.get("effect", ""),
+        "TimeAdded": since(taint.get("timeAdded"), now_s),
+        "Age": age(obj, now_s),
+    }
+
+
 _ADMISSION = "admissionregistration.k8s.io"
 _FLOW = "flowcontrol.apiserver.k8s.io"
 _BINDING = Printer.of(_policy_binding)
@@ -115,6 +127,7 @@ PRINTERS = {
     (_ADMISSION, "mutatingadmissionpolicybindings"): _BINDING,
     (_FLOW, "flowschemas"): Printer.of(_flow_schema),
     (_FLOW, "prioritylevelconfigurations"): Printer.of(_priority_level),
+    ("resource.k8s.io", "devicetaintrules"): Printer.of(_taint_rule),
     ("resource.k8s.io", "resourceclaims"): Printer.of(_resource_claim),
     ("resource.k8s.io", "resourceslices"): Printer.of(_resource_slice),
 }

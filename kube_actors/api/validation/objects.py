@@ -84,6 +84,7 @@ _CHECKS: dict[tuple[str, str], _Check] = {
     ("batch", "Job"): batch.job,
     ("certificates.k8s.io", "CertificateSigningRequest"): certificates.signing_request,
     ("certificates.k8s.io", "ClusterTrustBundle"): certificates.trust_bundle,
+    ("certificates.k8s.io", "PodCertificateRequest"): certificates.pod_certificate_request,
     ("coordination.k8s.io", "Lease"): cluster.lease,
     ("discovery.k8s.io", "EndpointSlice"): services.endpoint_slice,
     ("events.k8s.io", "Event"): registrations.event,
@@ -97,6 +98,7 @@ _CHECKS: dict[tuple[str, str], _Check] = {
     ("node.k8s.io", "RuntimeClass"): cluster.runtime_class,
     ("policy", "PodDisruptionBudget"): scaling.disruption_budget,
     ("resource.k8s.io", "DeviceClass"): devices.device_class,
+    ("resource.k8s.io", "DeviceTaintRule"): devices.taint_rule,
     ("resource.k8s.io", "ResourceClaim"): devices.claim,
     ("resource.k8s.io", "ResourceClaimTemplate"): devices.claim_template,
     ("resource.k8s.io", "ResourceSlice"): devices.resource_slice,
@@ -133,6 +135,7 @@ _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("apps", "StatefulSet"): workloads.stateful_set_update,
     ("batch", "Job"): batch.job_update,
     ("certificates.k8s.io", "ClusterTrustBundle"): immutable("spec.signerName", unset=""),
+    ("certificates.k8s.io", "PodCertificateRequest"): immutable("spec"),
     ("discovery.k8s.io", "EndpointSlice"): immutable("addressType"),
     ("networking.k8s.io", "IPAddress"): immutable("spec.parentRef"),
     ("networking.k8s.io", "IngressClass"): immutable("spec.controller", unset=""),
@@ -161,6 +164,7 @@ _NOT_RECHECKED = {
     ("", "Pod"),
     ("", "Event"),
     ("events.k8s.io", "Event"),
+    ("certificates.k8s.io", "PodCertificateRequest"),
     ("apiextensions.k8s.io", "CustomResourceDefinition"),
 }
 # Groups that use only apimachinery's metadata checks, which allow unqualified finalizer names.
@@ -183,8 +187,10 @@ _SUBRESOURCES: dict[tuple[str, str, str], _UpdateCheck] = {
     ("apps", "StatefulSet", "status"): statuses.replicas,
     ("autoscaling", "HorizontalPodAutoscaler", "status"): statuses.autoscaler,
     ("batch", "Job", "status"): batch.job_status,
+    ("certificates.k8s.io", "PodCertificateRequest", "status"): certificates.pod_certificate_status,
     ("networking.k8s.io", "Ingress", "status"): statuses.load_balancer,
     ("policy", "PodDisruptionBudget", "status"): statuses.disruption_budget,
+    ("resource.k8s.io", "DeviceTaintRule", "status"): devices.taint_rule_status,
     ("resource.k8s.io", "ResourceClaim", "status"): devices.claim_status,
     ("storagemigration.k8s.io", "StorageVersionMigration", "status"): statuses.migration,
 }

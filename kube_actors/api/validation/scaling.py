@@ -46,8 +46,8 @@ def autoscaler(obj: Tree) -> Causes:
     """Validate an HPA (``ValidateHorizontalPodAutoscaler``): bounds, metrics and behavior."""
     spec = obj.get("spec") or {}
     least, most = spec.get("minReplicas"), spec.get("maxReplicas", 0)
-    if least is not None and least < 1:
-        detail = "must be greater than or equal to 1"
+    if least is not None and least < 0:
+        detail = "must be greater than or equal to 0"
         yield Cause.invalid("spec.minReplicas", least, detail)
     if most < 1:
         yield Cause.invalid("spec.maxReplicas", most, "must be greater than 0")
@@ -61,8 +61,12 @@ def autoscaler(obj: Tree) -> Causes:
         yield Cause.invalid(
             "spec.scaleTargetRef.apiVersion", version, "apiVersion must specify API group"
         )
-    for index, metric in enumerate(spec.get("metrics") or ()):
+    metrics = spec.get("metrics") or ()
+    for index, metric in enumerate(metrics):
         yield from _metric(metric, f"spec.metrics[{index}]")
+    if least == 0 and not any(metric["type"] in ("Object", "External") for metric in metrics):
+        detail = "must specify at least one Object or External metric to support scaling to zero "
+        yield Cause.forbidden("spec.metrics", detail + "replicas")
     for key in ("scaleUp", "scaleDown"):
         rules = (spec.get("behavior") or {}).get(key)
         if rules is not None:

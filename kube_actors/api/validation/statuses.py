@@ -70,12 +70,13 @@ def disruption_budget(new: Tree, old: Tree) -> Causes:
     Source: Kubernetes' ``ValidatePodDisruptionBudgetStatusUpdate``.
     """
     status = new["status"]
-    yield from _conditions(status)
+    yield from standard_conditions(status)
     counted = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
     yield from none_negative(status, counted, "status")
 
 
-def _conditions(status: Tree) -> Causes:
+def standard_conditions(status: Tree) -> Causes:
+    """Validate the conditions of a status that are of the type ``metav1.Condition``."""
     yield from once(status.get("conditions"), "status.conditions", "type")
     for condition, here in each_at(status, "conditions", "status"):
         yield from named(condition["type"], f"{here}.type", names.qualified_name)
@@ -89,7 +90,7 @@ def migration(new: Tree, old: Tree) -> Causes:
     Source: Kubernetes' ``ValidateStorageVersionMigrationStatusUpdate``.
     """
     status, before = new.get("status") or {}, old.get("status") or {}
-    yield from _conditions(status)
+    yield from standard_conditions(status)
     if began := before.get("resourceVersion"):
         yield from unchanged(status.get("resourceVersion", ""), began, "status.resourceVersion")
     holds, held = (

@@ -5,7 +5,12 @@ and reject by raising the same ``StatusError`` as Kubernetes.
 """
 
 from kube_actors.apiserver.admission.attributes import Admission
-from kube_actors.apiserver.admission.certificates import restrict_attesting, restrict_signing
+from kube_actors.apiserver.admission.certificates import (
+    POD_CERTIFICATES,
+    restrict_attesting,
+    restrict_issuing,
+    restrict_signing,
+)
 from kube_actors.apiserver.admission.chain import OPTIONAL_PLUGINS, changeable, run_plugins
 from kube_actors.apiserver.admission.expressions import MatchConditionError
 from kube_actors.apiserver.admission.expressions import values_of as admission_values
@@ -37,6 +42,8 @@ __all__ = [
     "validate_limits",
     "refuse_immortal",
     "restrict_delete",
+    "POD_CERTIFICATES",
+    "restrict_issuing",
     "restrict_signing",
     "restrict_subresource",
     "restrict_token",

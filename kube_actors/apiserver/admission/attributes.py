@@ -1,5 +1,6 @@
 """The attributes of a write that the built-in admission plugins see."""
 
+from collections.abc import Callable
 from random import Random
 
 from kube_actors._base.frozen import frozen
@@ -14,7 +15,7 @@ class Admission:
     """The input of admission plugins: the user, the object's kind and the watch cache.
 
     ``random`` is the random source for generated names. ``old`` is the previous object in an
-    update.
+    update. ``timestamp`` returns the current time.
     """
 
     cache: WatchCache
@@ -25,6 +26,7 @@ class Admission:
     random: Random
     subresource: str = ""
     old: Object | None = None
+    timestamp: Callable[[], str] = str
 
     def forbidden(self, obj: Object, detail: str) -> errors.StatusError:
         """Return the 403 that rejects the write of ``obj``."""

@@ -8,13 +8,16 @@ Write access to a CSR grants no rights over its signer. Those need ``approve``, 
 import base64
 import binascii
 from collections.abc import Callable
+from datetime import datetime
 
 from cryptography import x509
 from cryptography.x509.oid import NameOID
 
-from kube_actors.api import Kind, Object, errors
+from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.apiserver.admission.attributes import Admission
 
+POD_CERTIFICATES = "podcertificaterequests.certificates.k8s.io"
+_CLOCK_SKEW_S = 300
 _REQUESTS = ("certificates.k8s.io", "certificatesigningrequests")
 _CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client"
 _ALMIGHTY = "system:masters"
@@ -78,6 +81,33 @@ def restrict_signing(
     if not _may(allows, verb, signer):
         detail = f'user not permitted to {verb} requests with signerName "{signer}"'
         raise errors.forbidden(kind, old["metadata"]["name"], detail)
+
+
+def restrict_issuing(
+    allows: Callable[[str, str], bool],
+    user: str,
+    kind: Kind,
+    new: Object,
+    old: Object,
+    now_s: float,
+) -> None:
+    """Raise ``StatusError`` 422 unless a PodCertificateRequest's new status is its signer's.
+
+    A certificate must also have become valid at about ``now_s``, a Unix time.
+    """
+    status, signer = new["status"], old["spec"]["signerName"]
+    if status == old["status"]:
+        return
+    begin = status.get("notBefore")
+    if begin and abs(datetime.fromisoformat(begin).timestamp() - now_s) >= _CLOCK_SKEW_S:
+        detail = "must be set to within 5 minutes of kube-apiserver's current time"
+        cause = Cause.invalid("status.notBefore", begin, detail)
+    elif not _may(allows, "sign", signer):
+        detail = f'User "{user}" is not permitted to "sign" for signer "{signer}"'
+        cause = Cause.forbidden("spec.signerName", detail)
+    else:
+        return
+    raise errors.invalid(kind, old["metadata"]["name"], [cause])
 
 
 def restrict_attesting(

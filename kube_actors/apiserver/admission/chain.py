@@ -13,6 +13,7 @@ from kube_actors.apiserver.admission import (
     admin_access,
     certificates,
     default_class,
+    device_taints,
     limit_ranger,
     namespace_lifecycle,
     service_account,
@@ -45,6 +46,7 @@ class Plugin:
 
 
 _PODS, _CLAIMS, _CLASSES = "pods", "persistentvolumeclaims", "priorityclasses.scheduling.k8s.io"
+_TAINT_RULES = "devicetaintrules.resource.k8s.io"
 _DEVICES = "resourceclaims.resource.k8s.io"
 _REQUESTS = "certificatesigningrequests.certificates.k8s.io"
 CHAIN: tuple[Plugin, ...] = (
@@ -67,11 +69,14 @@ CHAIN: tuple[Plugin, ...] = (
     # Upstream checks this in the registry, not in an admission plugin.
     Plugin("DRAAdminAccess", admin_access.admit, _DEVICES, updates=("status",)),
     Plugin("DRAAdminAccess", admin_access.admit, "resourceclaimtemplates.resource.k8s.io"),
+    Plugin("DRADeviceTaints", device_taints.admit, _TAINT_RULES, updates=("",)),
 )
 _WEBHOOK_PLUGINS = ("MutatingAdmissionWebhook", "ValidatingAdmissionWebhook")
 OPTIONAL_PLUGINS = frozenset((*(plugin.name for plugin in CHAIN), *_WEBHOOK_PLUGINS)) - {
     # A part of each of these runs outside this chain.
-    *("NamespaceLifecycle", "LimitRanger", "NodeRestriction", "PodTopologyLabels", "DRAAdminAccess")
+    *("NamespaceLifecycle", "LimitRanger", "NodeRestriction", "PodTopologyLabels"),
+    # These are not plugins in Kubernetes.
+    *("DRAAdminAccess", "DRADeviceTaints"),
 }
 """The plugins that ``ApiServerConfig.disabled_admission_plugins`` can switch off."""
 

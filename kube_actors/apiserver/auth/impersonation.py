@@ -27,17 +27,25 @@ _NODE_NAME = "authentication.kubernetes.io/node-name"
 _UNAUTHENTICATED = ANONYMOUS.groups[0]
 
 
-def impersonate(authorizer: NodeAuthorizer, user: User, wanted: User, request: Attributes) -> User:
+def impersonate(
+    authorizer: NodeAuthorizer,
+    user: User,
+    wanted: User,
+    request: Attributes,
+    *,
+    constrained: bool = True,
+) -> User:
     """Authorize ``user`` to make a request as ``wanted``; raises ``StatusError`` 403.
 
-    Returns ``wanted`` with its implied groups added.
+    Returns ``wanted`` with its implied groups added. Without ``constrained``, only the verb
+    ``impersonate`` counts.
     """
     try:
         # Kubernetes begins with the mode that last worked for the user, so any order can occur.
         for attributes in _required_permissions(wanted):
             authorizer.check(user, attributes)
     except StatusError:
-        if (mode := _allowed_mode(authorizer, user, wanted, request)) is None:
+        if not constrained or (mode := _allowed_mode(authorizer, user, wanted, request)) is None:
             raise
         if mode.endswith("-node"):
             wanted = attrs.evolve(wanted, groups=("system:nodes",))

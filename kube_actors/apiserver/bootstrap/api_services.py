@@ -23,7 +23,7 @@ from kube_actors.api import BUILTIN, Kinds, Object, errors
 from kube_actors.api.strategy import LOCALLY_AVAILABLE
 from kube_actors.apiserver.aggregation.registered import SIMULATED, Remote
 from kube_actors.apiserver.bootstrap.change_notification import ChangeNotifier
-from kube_actors.apiserver.cache import Change, Entry
+from kube_actors.apiserver.cache import Change
 from kube_actors.apiserver.custom.served import DEFINITIONS
 from kube_actors.apiserver.objects import created, encode_value, object_key
 from kube_actors.apiserver.request import Credentials, Query, Request, User
@@ -109,13 +109,16 @@ async def run_api_services(server: Server) -> None:
     """Reconcile the APIServices until cancelled."""
     news = ChangeNotifier(server.cache.resource(GROUP, PLURAL), server.cache.resource(*DEFINITIONS))
     server.cache.resource("discovery.k8s.io", "endpointslices").follow(_Backends(server, news))
+    # A store that another version has written can have the APIServices of other built-in APIs.
+    own = {each["metadata"]["name"] for each in local_services(server.config.kinds)}
+    own.add(f"v1.{GROUP}")
     while True:
         news.event, failed = anyio.Event(), False
         try:
             await _follow_definitions(server)
             for entry in list(server.cache.resource(GROUP, PLURAL).entries()):
                 remote = Remote.of(entry)
-                if remote is None and _is_obsolete(entry):
+                if remote is None and entry.labels.get(_MANAGED) == _HERE and entry.name not in own:
                     guard = unchanged(entry.key, entry.revision)
                     await server.store.txn(Txn((guard,), (DeleteRange(entry.key),)))
                 else:
@@ -127,11 +130,6 @@ async def run_api_services(server: Server) -> None:
         await anyio.sleep(_REST_S)
         with anyio.move_on_after(CHECK_S if failed or server.api_services.registered else math.inf):
             await news.event.wait()
-
-
-def _is_obsolete(entry: Entry) -> bool:
-    """Return whether this is the local APIService for metrics that earlier releases stored."""
-    return entry.name == f"v1beta1.{_METRICS}" and entry.labels.get(_MANAGED) == _HERE
 
 
 async def _follow_definitions(server: Server) -> None:

@@ -147,9 +147,14 @@ def _absent(
     server: Server, objects: Iterable[Object], timestamp: str
 ) -> Iterator[tuple[bytes, bytes]]:
     for obj in objects:
-        kind = server.kinds.by_kind(obj["apiVersion"], obj["kind"])
-        if kind is None:
-            continue  # A beta API that is switched off.
+        stored_as = (obj["apiVersion"], obj["kind"])
+        # The objects are in their storage version, which need not be served.
+        served = (
+            k for k in server.config.kinds.all() if (k.storage_api_version, k.kind) == stored_as
+        )
+        if (found := next(served, None)) is None:
+            continue
+        kind = server.storage_kind(found)
         namespace, name = obj["metadata"].get("namespace", ""), obj["metadata"]["name"]
         if server.cached(kind).get(namespace, name) is None:
             stored = created(kind, obj, uid=server.uid(), timestamp=timestamp)

@@ -96,7 +96,7 @@ async def _answer(
 
 def gauge_now(server: Server) -> None:
     """Update the gauges for build info, cached objects, watches and APIService availability."""
-    metrics, version = server.metrics, server.config.version
+    metrics, version = server.metrics, str(server.config.release)
     major, minor = version.lstrip("v").split(".")[:2]
     about = (("git_version", version), ("major", major), ("minor", minor))
     metrics.gauge("kubernetes_build_info", 1, about)

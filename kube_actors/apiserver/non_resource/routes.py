@@ -43,7 +43,7 @@ async def answer(server: Server, request: Request, target: Target, user: User) -
 
 
 async def _version(server: Server, request: Request) -> ApiServerResponse:
-    text = server.config.version
+    text = str(server.config.release)
     major, minor = text.lstrip("v").split(".")[:2]
     return object_response(
         {

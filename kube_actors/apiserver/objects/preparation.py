@@ -17,6 +17,8 @@ _CONDITIONAL = frozenset(
         ("apiextensions.k8s.io", "customresourcedefinitions"),
         ("policy", "poddisruptionbudgets"),
         ("certificates.k8s.io", "clustertrustbundles"),
+        ("certificates.k8s.io", "podcertificaterequests"),
+        ("resource.k8s.io", "devicetaintrules"),
         ("storagemigration.k8s.io", "storageversionmigrations"),
     )
 )

@@ -26,7 +26,8 @@ async def bind(call: Call) -> ApiServerResponse:
     """
     body = decode_part(call.request, _BINDING, call.warnings)
     check_namespace(call, body)
-    if call.name and (aim := body.get("target") or {}).get("kind") == "Node":
+    aim, gates = body.get("target") or {}, call.server.config.feature_gates
+    if call.name and aim.get("kind") == "Node" and topology.GATE in gates:
         own = body.get("metadata") or {}
         body = {**body, "metadata": topology.labelled(call.server.cache, own, aim.get("name", ""))}
     body = await mutate_body(call, _BINDING, body)

@@ -146,7 +146,9 @@ def check_namespace(call: Call, obj: Object) -> None:
 
 def _with_managed_fields(call: Call, obj: Object, writer: Writer) -> Object:
     """Return the object with defaults applied and ``writer`` recorded in ``managedFields``."""
-    return created(call.kind, rules.defaulted(call.kind, obj), writer)
+    return created(
+        call.kind, rules.defaulted(call.kind, obj, call.server.config.feature_gates), writer
+    )
 
 
 async def _admit(call: Call, obj: Object) -> Object:
@@ -161,10 +163,13 @@ async def _admit(call: Call, obj: Object) -> Object:
         name = generate_name(metadata["generateName"], server.random)
         obj = {**obj, "metadata": {**metadata, "name": name}}
     escalation.check(call, obj)
-    obj = apply_feature_gates(call.kind, obj, None, server.config.feature_gates)
+    gates = server.config.feature_gates
+    obj = apply_feature_gates(call.kind, obj, None, gates)
     timestamp = server.clock.timestamp()
     uid = server.uid()
-    made = await call.aside(partial(rules.admitted, call.kind, obj, uid=uid, timestamp=timestamp))
+    made = await call.aside(
+        partial(rules.admitted, call.kind, obj, uid=uid, timestamp=timestamp, gates=gates)
+    )
     call.warnings.extend(await call.aside(partial(warnings_on_write, call.kind, made)))
     if not call.kind.custom and call.kind.plural in server.config.unenforced:
         call.warnings.append(server.config.unenforced[call.kind.plural])

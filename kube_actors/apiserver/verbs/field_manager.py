@@ -58,7 +58,10 @@ async def run_with_conversion[T](
         kinds, storage = call.server.kinds, call.storage
         wanted = kinds.by_kind(api_version, storage.kind)
         if call.conversion is None:
-            given = kinds.by_kind(obj["apiVersion"], storage.kind)
+            # A built-in kind's storage version need not be served.
+            wanted = storage if api_version == storage.api_version else wanted
+            is_stored = obj["apiVersion"] == storage.api_version
+            given = storage if is_stored else kinds.by_kind(obj["apiVersion"], storage.kind)
             if given is None or wanted is None or kinds.storage(wanted) != storage:
                 return None
             return wanted, to_served(wanted, storage, to_stored(given, storage, obj))

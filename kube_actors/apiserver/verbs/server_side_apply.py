@@ -119,7 +119,9 @@ def _merge_configuration(
     if call.kind.definition is not None and new is not merged:
         new = {**_with_nulls(new, merged), "metadata": new["metadata"]}
     checked_name(call, new)
-    return rules.defaulted(call.kind, new, call.target.subresource)
+    return rules.defaulted(
+        call.kind, new, call.server.config.feature_gates, call.target.subresource
+    )
 
 
 def _with_nulls(decoded: Any, merged: Any) -> Any:

@@ -13,7 +13,12 @@ from kube_actors.api.manifest import MalformedManifest, decode_json_body, nested
 from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
 from kube_actors.api.strategy import apply_feature_gates
 from kube_actors.api.validation import warnings_on_write
-from kube_actors.apiserver.admission import restrict_signing, restrict_update
+from kube_actors.apiserver.admission import (
+    POD_CERTIFICATES,
+    restrict_issuing,
+    restrict_signing,
+    restrict_update,
+)
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object, field_validation, media_type, structured
 from kube_actors.apiserver.objects import (
@@ -91,7 +96,9 @@ async def plan_update(call: Call, given: Object, old: Object, stored: bytes) -> 
 
 def _tracked(call: Call, given: Object, old: Object, writer: Writer, convert: Convert) -> Object:
     """Return ``given`` with defaults applied and ``managedFields`` updated."""
-    given = rules.defaulted(call.kind, given, call.target.subresource)
+    given = rules.defaulted(
+        call.kind, given, call.server.config.feature_gates, call.target.subresource
+    )
     return updated(call.kind, old, given, writer, convert)
 
 
@@ -109,10 +116,21 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     if version != given["metadata"].get("resourceVersion"):
         check_version(call.kind, version, old, needed=False)
     escalation.check(call, new, old)
-    new = apply_feature_gates(call.kind, new, old, call.server.config.feature_gates)
-    valid = partial(rules.updated, call.kind, new, old, subresource, call.warnings)
+    gates = call.server.config.feature_gates
+    new = apply_feature_gates(call.kind, new, old, gates)
+    valid = partial(rules.updated, call.kind, new, old, subresource, call.warnings, gates)
     new = await call.aside(valid, stored)
-    restrict_signing(partial(escalation.may_use_signer, call), call.kind, subresource, new, old)
+    may_use_signer = partial(escalation.may_use_signer, call)
+    restrict_signing(may_use_signer, call.kind, subresource, new, old)
+    if (call.kind.group_resource, subresource) == (POD_CERTIFICATES, "status"):
+        restrict_issuing(
+            may_use_signer,
+            call.user.name,
+            call.kind,
+            new,
+            old,
+            call.server.clock.certificate_time(),
+        )
     if not subresource:
         call.warnings.extend(
             await call.aside(partial(warnings_on_write, call.kind, new, old), stored)

@@ -248,7 +248,7 @@ def request_headers(page: Page, service: str, address: str) -> tuple[tuple[str, 
 
     As for the kubelet, a page's own header replaces a default, and an empty value removes it.
     """
-    host, agent = (address, "kube-probe/1.36") if page.is_probe else (service, "kube-actors")
+    host, agent = (address, "kube-probe/1.37") if page.is_probe else (service, "kube-actors")
     own = (pair for pair in page.headers if pair[1] or pair[0].lower() != "host")
     pairs = ("Host", host), ("User-Agent", agent), ("Accept", "*/*"), *own, ("Connection", "close")
     return tuple(pair for pair in {pair[0].lower(): pair for pair in pairs}.values() if pair[1])

@@ -10,7 +10,7 @@ import attrs
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Address
-from kube_actors.api import restricted_labels
+from kube_actors.api import DEFAULT_RELEASE, Release, release_of, restricted_labels
 from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
@@ -104,6 +104,13 @@ def _raft(value: Any) -> RaftOptions | None:
         raise InvalidConfig(f"raft: {error}") from None
 
 
+def _release(value: Any) -> Release:
+    try:
+        return release_of(value)
+    except ValueError as error:
+        raise InvalidConfig(f"kubernetes_version: {error}") from None
+
+
 def _ttl(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
     is_valid = isinstance(value, int | float) and not isinstance(value, bool) and value >= 0
     check_argument(is_valid, attribute.name, "a number of seconds, or 0 for no expiry", value)
@@ -118,7 +125,7 @@ class ClusterConfig:
     """The validated arguments of ``Cluster``, which documents each field.
 
     ``quota_bytes`` counts keys and values, including history (0: no limit). ``schedules`` is
-    false for ``scheduler=False``.
+    false for ``scheduler=False``, and ``release`` is the ``kubernetes_version``.
     """
 
     masters: int = attrs.field(default=3, validator=is_a("1, 3 or 5", int))
@@ -177,6 +184,7 @@ class ClusterConfig:
         default=None, validator=is_a("True or False", bool, ImagePolicy, type(None))
     )
     prefer_private: PreferPrivate | None = None
+    release: Release = attrs.field(default=DEFAULT_RELEASE, converter=_release)
 
     @property
     def image_policy(self) -> ImagePolicy:

@@ -26,7 +26,7 @@ from kube_actors.actor import (
 )
 from kube_actors.actor.loop import HostClock
 from kube_actors.actor.tcp import listen_tcp
-from kube_actors.api import with_port
+from kube_actors.api import DEFAULT_RELEASE, Release, with_port
 from kube_actors.apiserver import EVENT_TTL_S, ApiServerConfig, StaticToken
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig, server_context
@@ -120,6 +120,7 @@ class MasterOptions:
     scheduler: SchedulerConfiguration = attrs.field(factory=SchedulerConfiguration)
     event_ttl_s: float = EVENT_TTL_S
     raft: RaftOptions | None = None
+    release: Release = DEFAULT_RELEASE
 
 
 class MasterProcess(anyio.AsyncContextManagerMixin):
@@ -370,6 +371,7 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
         return ApiServerConfig(
             stores=(Address(f"store/{self.number}"),),
             service_cidr=self._wiring.plan.services,
+            release=self.options.release,
             relocates=True,
             unenforced=self._wiring.unenforced,
             advertise_address=host,

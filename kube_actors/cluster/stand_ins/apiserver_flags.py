@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Address
+from kube_actors.api import DEFAULT_RELEASE, Release, release_of
 from kube_actors.apiserver import ApiServerConfig, StaticToken
 from kube_actors.apiserver.admission import OPTIONAL_PLUGINS
 from kube_actors.apiserver.audit import AuditFlags
@@ -118,10 +119,12 @@ def _reading(name: str) -> Iterator[None]:
         raise Refused(f"--{name}: {error}") from None
 
 
-def read_apiserver_flags(arguments: Sequence[str], directory: Path) -> ApiServerFlags:
+def read_apiserver_flags(
+    arguments: Sequence[str], directory: Path, release: Release = DEFAULT_RELEASE
+) -> ApiServerFlags:
     """Read a command line and the files that it names. Raises Refused.
 
-    Relative paths begin at ``directory``.
+    Relative paths begin at ``directory``. ``--emulated-version`` replaces ``release``.
     """
     given, words = split_flags(arguments)
     if words := [word for word in words if word]:  # envtest's old templates leave empty arguments.
@@ -142,8 +145,11 @@ def read_apiserver_flags(arguments: Sequence[str], directory: Path) -> ApiServer
                 settings |= read(flags)
                 ApiServerConfig(stores=(Address("store/1"),), **settings)  # Validates the value.
     certificate, etcd_servers = _certificate(flags), tuple(flags.items("etcd-servers"))
-    settings["feature_gates"] = gates = read_feature_gates(flags.items("feature-gates"))
-    settings["kinds"] = read_runtime_config(flags.items("runtime-config"), gates)
+    with _reading("emulated-version"):
+        version = flags.text("emulated-version", str(release)).removeprefix("kube=")
+        settings["release"] = release = release_of(version)
+    settings["feature_gates"] = gates = read_feature_gates(flags.items("feature-gates"), release)
+    settings["kinds"] = read_runtime_config(flags.items("runtime-config"), gates, release)
     _check_rest(flags.flags)
     return ApiServerFlags(f"{host}:{port}", certificate, authority, etcd_servers, settings)
 

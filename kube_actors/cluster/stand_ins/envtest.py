@@ -20,6 +20,7 @@ import anyio
 import attrs
 
 from kube_actors._base.frozen import define
+from kube_actors.api import DEFAULT_RELEASE, Release
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.cluster.cluster import Cluster
@@ -75,8 +76,9 @@ class Envtest:
         self,
         controllers: Sequence[str] = (),
         on_start: Callable[[Cluster], object] = lambda cluster: None,
+        release: Release = DEFAULT_RELEASE,
     ) -> None:
-        self._on_start = on_start
+        self._on_start, self._release = on_start, release
         self._controllers = ClusterConfig(controllers=tuple(controllers or ["-*"])).controllers
         self._etcd_by_url: dict[str, _Etcd] = {}
         self.unused = (
@@ -136,7 +138,7 @@ class Envtest:
         if {"--help", "-h", "--version"} & {*invocation.arguments}:
             await invocation.print(_HELP)
             return 0
-        flags = read_apiserver_flags(invocation.arguments, invocation.directory)
+        flags = read_apiserver_flags(invocation.arguments, invocation.directory, self._release)
         if switch := re.search(r"api/(all|alpha|beta)(?!=[f0])", " ".join(invocation.arguments)):
             invocation.report(
                 f"warning: --runtime-config {switch[0]} adds only the alpha and beta APIs that "

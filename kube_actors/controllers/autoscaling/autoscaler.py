@@ -7,6 +7,7 @@ unreadable metric prevents scaling down. Reasons and messages are Kubernetes'
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import orjson
@@ -17,6 +18,7 @@ from kube_actors.api import (
     Kind,
     Object,
     StatusError,
+    is_true,
     new_condition,
     parse_quantity,
     set_condition,
@@ -64,6 +66,7 @@ from kube_actors.controllers.objects.owners import scale_path
 from kube_actors.controllers.objects.statuses import write_status
 
 PERIOD_S = 15.0
+_AT_ZERO = "ScaledToZero"
 
 
 @frozen
@@ -78,11 +81,12 @@ class Scaling:
     """The input for reconciling one HorizontalPodAutoscaler (HPA).
 
     ``rivals`` names all HPAs that target the same workload, including this one. If there is more
-    than one, the workload is not scaled.
+    than one, the workload is not scaled. ``scales_to_zero`` is the feature gate HPAScaleToZero.
     """
 
     autoscaler: Object
     rivals: tuple[str, ...] = ()
+    scales_to_zero: bool = False
 
 
 class Stopped(Exception):
@@ -106,6 +110,9 @@ class _Evaluation:
         self.spec, self.round = autoscaler["spec"], round_
         self.owner: Reference = reference_to(autoscaler)
         self.status: dict[str, Any] = {"desiredReplicas": 0, **(autoscaler.get("status") or {})}
+        if generation := autoscaler["metadata"].get("generation"):
+            self.status["observedGeneration"] = generation
+        self.scales_to_zero = scaling.scales_to_zero
         self.past: ScaleHistory = round_.memory or ScaleHistory()
         self.refusal = next((each.message for each in round_.failures("update", kind="Scale")), "")
         if self.refusal:
@@ -256,7 +263,9 @@ def _judge(judged: _Evaluation) -> list[Effect]:
     scale = Scale(namespace, current, int(there.get("replicas", 0)), there.get("selector", ""))
     least, most = spec.get("minReplicas", 1), spec["maxReplicas"]
     events: list[Effect] = []
-    if current == 0 and least:
+    # A workload that somebody else has scaled to zero stays there.
+    may_wake = judged.scales_to_zero and is_true(judged.status.get("conditions"), _AT_ZERO)
+    if current == 0 and not may_wake:
         text = "scaling is disabled since the replica count of the target is zero"
         judged.set_condition("ScalingActive", "False", "ScalingDisabled", text)
         judged.status["desiredReplicas"] = 0
@@ -282,6 +291,12 @@ def _resize(judged: _Evaluation, path: str, scale: Object, wanted: int, why: str
     else:
         judged.set_condition("AbleToScale", "True", "SucceededRescale", text)
         judged.status["lastScaleTime"] = judged.round.timestamp
+        if judged.scales_to_zero and wanted:
+            text = "the HPA controller did not scale the workload to zero"
+            judged.set_condition(_AT_ZERO, "False", "NotScaledToZero", text)
+        elif judged.scales_to_zero:
+            text = "the HPA controller scaled the workload to zero"
+            judged.set_condition(_AT_ZERO, "True", _AT_ZERO, text)
     moment = Moment(judged.round.now_s, wanted - current)
     judged.past = ScaleHistory(judged.past.recommended, (*judged.past.changed, moment))
     message = f"New size: {wanted}; reason: {why}"
@@ -308,7 +323,7 @@ def _target(autoscaler: Autoscaler) -> tuple[str, ...]:
     return ("/".join((autoscaler.namespace, target["kind"], target["name"])),)
 
 
-def gather(view: View, key: str) -> Scaling | None:
+def gather(view: View, key: str, *, scales_to_zero: bool = False) -> Scaling | None:
     """Return the HPA and the names of all HPAs with the same target."""
     record: Autoscaler | None = view.get("horizontalpodautoscalers", *split_key(key))
     about = () if record is None else _target(record)
@@ -316,7 +331,7 @@ def gather(view: View, key: str) -> Scaling | None:
         return None
     rivals = view.indexed("horizontalpodautoscalers", "target", about[0])
     names = sorted(f"{one.namespace}/{one.name}" for one in rivals)
-    return Scaling(record.object(), tuple(names))
+    return Scaling(record.object(), tuple(names), scales_to_zero)
 
 
 def _keys(view: View, old: Autoscaler | None, new: Autoscaler | None) -> tuple[str, ...]:
@@ -341,3 +356,5 @@ AUTOSCALER: Controller[Scaling] = Controller(
     reconcile=reconcile,
     idle_without="horizontalpodautoscalers",
 )
+AUTOSCALER_TO_ZERO = evolve(AUTOSCALER, gather=partial(gather, scales_to_zero=True))
+"""The controller under the feature gate HPAScaleToZero."""

@@ -6,7 +6,7 @@ from typing import Any
 import anyio
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import BUILTIN, Kind, Object
+from kube_actors.api import Kind, Object
 from kube_actors.api.definitions import kinds_without_schemas
 from kube_actors.client import Client, Informer
 from kube_actors.controllers.loop.informer_view import InformerView
@@ -33,7 +33,7 @@ class CustomKinds:
 
     def __init__(self, client: Client, view: InformerView, make: Make) -> None:
         self._client = client
-        self._view = view
+        self._view, self._builtin = view, view.kinds
         self._make = make
         self._served: dict[str, tuple[Kind, ...]] = {}
         self._running: dict[str, tuple[Kind, anyio.CancelScope]] = {}
@@ -49,7 +49,7 @@ class CustomKinds:
                 await self._changed.wait()
                 self._changed = anyio.Event()
                 kinds = [kind for served in self._served.values() for kind in served]
-                self._view.kinds = BUILTIN.with_kinds(kinds)
+                self._view.kinds = self._builtin.with_kinds(kinds)
                 preferred = {
                     served[0].group_resource: served[0] for served in self._served.values()
                 }

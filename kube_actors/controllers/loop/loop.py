@@ -14,7 +14,7 @@ from attrs import evolve
 
 from kube_actors.actor import Actor, Clock, Metrics
 from kube_actors.actor.loop import TimeSlice
-from kube_actors.api import BUILTIN, Kind, Object
+from kube_actors.api import BUILTIN, Kind, Kinds, Object
 from kube_actors.client import Client, EventRecorder, Informer, RateLimitedTransport, WorkQueue
 from kube_actors.controllers.config import (
     ACCOUNT_GROUPS,
@@ -220,7 +220,7 @@ async def run_controller(
             client.transport, controller.qps, controller.burst, metrics
         )
         client = Client(actor, config.apiservers, transport=transport)
-    await run_loop(controller, watcher, client, metrics, config.patience_s)
+    await run_loop(controller, watcher, client, metrics, config.patience_s, config.kinds)
 
 
 async def run_loop(
@@ -229,10 +229,12 @@ async def run_loop(
     client: Client,
     metrics: Metrics,
     expectations_timeout_s: float,
+    builtin: Kinds = BUILTIN,
 ) -> None:
     """Run a controller's informers, work queue and workers until cancelled.
 
     ``watcher`` is the client of the informers, and ``client`` makes all other requests.
+    ``builtin`` has the built-in kinds that the API serves.
     """
     actor = client.actor
     source = controller.source or f"{controller.name}-controller"
@@ -243,6 +245,7 @@ async def run_loop(
 
     informers = {watch.kind: _informer(watcher, watch.kind, watch) for watch in controller.watches}
     view = InformerView(informers, (each.kind for each in controller.watches if each.updated))
+    view.kinds = builtin
     queue = WorkQueue(actor.clock)
     metrics.before[controller.name] = partial(queue.tell, metrics, controller.name)
     executor = Executor(client, record, view)

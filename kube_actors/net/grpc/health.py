@@ -12,7 +12,7 @@ _SERVING = 1
 _OTHERS = {2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
 _ANSWER_BYTES_MAX = 10240
 _REDIAL_S = 0.1
-_METADATA = [(b"user-agent", b"kube-probe/1.36")]
+_METADATA = [(b"user-agent", b"kube-probe/1.37")]
 
 
 async def check(endpoint: Endpoint, service: str, timeout_s: float, limit: str = "") -> str:

@@ -15,6 +15,7 @@ from kube_actors.api import Object, containers_of, parse_quantity
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.confinement import inside_of, parts_below, read_some, segment
 from kube_actors.node.env import MissingReference, Reference, Sources, expand, valid_utf8
+from kube_actors.node.pods.certificates import CertificateUnavailable
 from kube_actors.node.pods.claims import ClaimNotMountable, claim_of, claimed_volume
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.host_paths import NodeFileSystem
@@ -25,6 +26,7 @@ from kube_actors.node.pods.tokens import TokenUnavailable
 from kube_actors.node.runtimes import ExternalRuntime, MemoryVolume, Mount, RunsPrograms
 from kube_actors.node.volumes import (
     File,
+    certificates,
     contents,
     has_bundles,
     has_files,
@@ -199,8 +201,9 @@ class VolumeMounter:
         token_requests = tokens(volume)
         try:
             issued = await referenced.tokens.issue(pod, token_requests) if token_requests else {}
-            return contents(pod, volume, known, issued)
-        except (TokenUnavailable, MissingReference) as error:
+            certified = referenced.certificates.issued(pod, volume["name"], certificates(volume))
+            return contents(pod, volume, known, issued, certified)
+        except (TokenUnavailable, CertificateUnavailable, MissingReference) as error:
             raise _set_up_error(volume["name"], error) from error
 
     def watch(self, entry: PodEntry, pod: Object) -> None:
@@ -211,8 +214,10 @@ class VolumeMounter:
                 self._referenced.watch_trust_bundles(entry)
 
     def adopt(self, entry: PodEntry, pod: Object) -> None:
-        """Resume volume watches and token renewal for a pod that an earlier kubelet started."""
+        """Resume volume watches and renewals for a pod that an earlier kubelet started."""
         self.watch(entry, pod)
+        for volume in pod["spec"].get("volumes") or ():
+            self._referenced.certificates.follow(pod, volume["name"], certificates(volume))
         if any(map(tokens, pod["spec"].get("volumes") or ())):
             self._referenced.tokens.follow(entry.uid)
 

@@ -15,6 +15,7 @@ from kube_actors.actor import ActorError, Tasks
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client, Informer
 from kube_actors.node.env import Reference
+from kube_actors.node.pods.certificates import PodCertificates
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.tokens import PodTokens
 
@@ -48,6 +49,7 @@ class ReferencedObjects:
         self._tasks = tasks
         self._changed = changed
         self.tokens = PodTokens(self._client, tasks, changed)
+        self.certificates = PodCertificates(self._client, tasks, changed)
         self._services: Informer[object] | None = None
         self._mounted: dict[tuple[str, Reference], _WatchedObject] = {}
         self._bundles: Informer[Object] | None = None
@@ -128,8 +130,9 @@ class ReferencedObjects:
             mounted.pods[entry.uid] = None
 
     def unmount(self, entry: PodEntry) -> None:
-        """Forget the pod's mounts and tokens, and stop watching objects that no pod mounts."""
+        """Forget the pod's mounts and credentials, and stop watching objects that no pod mounts."""
         self.tokens.forget(entry.uid)
+        self.certificates.forget(entry.uid)
         self._trust_bundle_pods.pop(entry.uid, None)
         for key, mounted in list(self._mounted.items()):
             mounted.pods.pop(entry.uid, None)

@@ -87,7 +87,7 @@ def request_for(action: Mapping[str, Any], host: str, port: int, purpose: str) -
         for each in action.get("httpHeaders") or ()
     )
     scheme, target = (action.get("scheme") or "HTTP").lower(), target_of(action.get("path") or "")
-    return Request(scheme, with_port(host, port), target, headers, f"kube-{purpose}/1.36")
+    return Request(scheme, with_port(host, port), target, headers, f"kube-{purpose}/1.37")
 
 
 def target_of(path: str) -> str:

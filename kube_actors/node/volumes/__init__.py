@@ -6,7 +6,9 @@
 from kube_actors.node.volumes.files import make_volume, write_volume
 from kube_actors.node.volumes.sources import (
     File,
+    KeyAndChain,
     Token,
+    certificates,
     contents,
     has_bundles,
     has_files,
@@ -18,7 +20,9 @@ from kube_actors.node.volumes.sources import (
 __all__ = [
     "has_bundles",
     "File",
+    "KeyAndChain",
     "Token",
+    "certificates",
     "contents",
     "has_files",
     "is_supported",

@@ -48,6 +48,14 @@ class Token:
     expiration_s: int
 
 
+@frozen
+class KeyAndChain:
+    """The private key and the certificate chain of a ``podCertificate`` source, as PEM."""
+
+    key: bytes = field(repr=False)
+    chain: bytes
+
+
 def has_files(volume: dict[str, Any]) -> bool:
     """Check whether the volume's content comes from the API, and may change while mounted."""
     return any(volume.get(key) is not None for key in _FILE_SOURCES)
@@ -78,6 +86,12 @@ def has_bundles(volume: dict[str, Any]) -> bool:
     return any("clusterTrustBundle" in source for source in _sources(volume))
 
 
+def certificates(volume: dict[str, Any]) -> dict[int, Object]:
+    """Return the volume's ``podCertificate`` sources, by their index among its sources."""
+    sources = enumerate(_sources(volume))
+    return {index: each["podCertificate"] for index, each in sources if "podCertificate" in each}
+
+
 def tokens(volume: dict[str, Any]) -> list[Token]:
     """Return the service account tokens that the volume projects; the default lifetime is 1 h."""
     return [
@@ -102,10 +116,12 @@ def contents(
     volume: dict[str, Any],
     sources: Sources,
     issued: Mapping[Token, str] | None = None,
+    certified: Mapping[int, KeyAndChain] | None = None,
 ) -> dict[str, File]:
     """Return the files of a configMap, secret, downwardAPI or projected volume, by relative path.
 
-    ``issued`` holds the service account tokens that were obtained for a projected volume.
+    ``issued`` holds the service account tokens that were obtained for a projected volume, and
+    ``certified`` what was obtained for its ``certificates``.
     """
     projected = volume.get("projected")
     files: dict[str, File] = {}
@@ -119,11 +135,20 @@ def contents(
             files[token.path] = _credential_file(
                 pod, issued[token].encode(), (projected or {}).get("defaultMode")
             )
+    for index, pair in (certified or {}).items():
+        source, mode = certificates(volume)[index], (projected or {}).get("defaultMode")
+        for key, data in (
+            ("credentialBundlePath", pair.key + pair.chain),
+            ("keyPath", pair.key),
+            ("certificateChainPath", pair.chain),
+        ):
+            if source.get(key):
+                files[source[key]] = _credential_file(pod, data, mode)
     return _with_validated_paths(files, volume.get("name", ""))
 
 
 def _credential_file(pod: Object, data: bytes, mode: int | None) -> File:
-    """Build a token or trust bundle file, with mode 0600 if its readers are known.
+    """Build a token, key or certificate file, with mode 0600 if its readers are known.
 
     They are known if all containers have the same ``runAsUser``, or if the pod has an ``fsGroup``
     (whose read permission is added later).

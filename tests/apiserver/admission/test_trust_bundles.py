@@ -25,7 +25,7 @@ RIGHTS = """
 
 
 def bundle(name: str = "a", signer: str = "", text: str = ROOT) -> Object:
-    head = {"apiVersion": "certificates.k8s.io/v1beta1", "kind": "ClusterTrustBundle"}
+    head = {"apiVersion": "certificates.k8s.io/v1", "kind": "ClusterTrustBundle"}
     return {**head, "metadata": {"name": name}, "spec": {"signerName": signer, "trustBundle": text}}
 
 

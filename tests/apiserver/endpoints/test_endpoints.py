@@ -128,7 +128,7 @@ async def test_health_metrics_and_versions_are_pages() -> None:
             ("/readyz?verbose&exclude=informer-sync", b"[+]ping ok\n[+]store-quorum ok"),
             ("/livez", b"ok"),
             ("/healthz/ping", b"ok"),
-            ("/version/", b'"gitVersion":"v1.36.0"'),
+            ("/version/", b'"gitVersion":"v1.37.0"'),
             ("/metrics", b"apiserver_request_total{"),
             ("/api/", b'"APIVersions"'),
             ("/apis/apps", b'"APIGroup"'),

@@ -30,7 +30,7 @@ def test_a_chart_is_rendered_with_current_api_versions_and_warns_that_its_hook_i
     (tmp_path / "templates" / "all.yaml").write_text(TEMPLATE)
     warnings = []
     (budget,) = render(tmp_path, namespace="shop", warn=warnings.append)
-    assert (budget["apiVersion"], budget["metadata"]["name"]) == ("policy/v1", "shop-36")
+    assert (budget["apiVersion"], budget["metadata"]["name"]) == ("policy/v1", "shop-37")
     assert warnings == ["the hook job/migrate does not run"]
 
 

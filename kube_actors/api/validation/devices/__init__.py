@@ -16,6 +16,7 @@ if TYPE_CHECKING:
         device_class,
     )
     from kube_actors.api.validation.devices.slices import resource_slice
+    from kube_actors.api.validation.devices.taint_rules import taint_rule, taint_rule_status
 else:
     __getattr__, __dir__ = lazy_exports(
         __name__,
@@ -27,6 +28,7 @@ else:
                 "device_class",
             ],
             "kube_actors.api.validation.devices.slices": ["resource_slice"],
+            "kube_actors.api.validation.devices.taint_rules": ["taint_rule", "taint_rule_status"],
         },
     )
 
@@ -36,4 +38,6 @@ __all__ = [
     "claim_template",
     "device_class",
     "resource_slice",
+    "taint_rule",
+    "taint_rule_status",
 ]

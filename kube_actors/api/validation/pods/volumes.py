@@ -4,7 +4,11 @@ from collections.abc import Iterable
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.validation.certificates import bundle_projection
+from kube_actors.api.validation.certificates import (
+    CERTIFICATE_PATHS,
+    bundle_projection,
+    certificate_projection,
+)
 from kube_actors.api.validation.metadata import annotations, labels
 from kube_actors.api.validation.numbers import driver_name, each_at, named, one_of, required
 from kube_actors.api.validation.pods.claims import claim_spec
@@ -183,14 +187,21 @@ def _projected(projected: Tree, path: str) -> Causes:
     for each, here in each_at(projected, "sources", path):
         for kind, source in each.items():
             yield from _projection(kind, source, f"{here}.{kind}", path)
-            for item in [source] if kind == "clusterTrustBundle" else source.get("items") or ():
-                if item["path"] and item["path"] in taken:
-                    yield Cause.invalid(
-                        path, source.get("name", item["path"]), "conflicting duplicate paths"
-                    )
-                taken.add(item["path"])
+            for file in _files(kind, source):
+                if file and file in taken:
+                    name = source.get("name", file)
+                    yield Cause.invalid(path, name, "conflicting duplicate paths")
+                taken.add(file)
         if len(each) > 1:
             yield Cause.forbidden(here, "may not specify more than 1 volume type per source")
+
+
+def _files(kind: str, source: Tree) -> list[str]:
+    """Return the paths of a projected source that must not collide with another's."""
+    if kind == "podCertificate":
+        return [source.get(key, "") for key in CERTIFICATE_PATHS]
+    items = [source] if kind == "clusterTrustBundle" else source.get("items") or ()
+    return [item["path"] for item in items]
 
 
 def _projection(kind: str, source: Tree, path: str, volume_path: str) -> Causes:
@@ -207,6 +218,10 @@ def _projection(kind: str, source: Tree, path: str, volume_path: str) -> Causes:
         case "clusterTrustBundle":
             yield from bundle_projection(source, path)
             yield from local_path(source["path"], f"{path}.path")
+        case "podCertificate":
+            yield from certificate_projection(source, path)
+            for key in filter(source.get, CERTIFICATE_PATHS):
+                yield from local_path(source[key], f"{path}.{key}")
 
 
 def token_lifetime(asking: Tree, path: str) -> Causes:

@@ -64,12 +64,48 @@ def _referred(pod: Object) -> Iterator[tuple[str, Iterator[Any]]]:
     volumes = spec.get("volumes") or ()
     yield "csidrivers (via CSI volumes)", references.csi_drivers_of(pod)
     yield "endpoints (via glusterFS volumes)", (volume.get("glusterfs") for volume in volumes)
-    sources = (
-        source
-        for volume in volumes
-        for source in (volume.get("projected") or {}).get("sources") or ()
-    )
-    yield "clustertrustbundles", (source.get("clusterTrustBundle") for source in sources)
+    yield "clustertrustbundles", _projected(pod, "clusterTrustBundle")
+    yield "podcertificates", _projected(pod, "podCertificate")
+
+
+def _projected(pod: Object, kind: str) -> Iterator[Object]:
+    """Yield the sources of one kind in a pod's projected volumes."""
+    for volume in (pod.get("spec") or {}).get("volumes") or ():
+        sources = (volume.get("projected") or {}).get("sources") or ()
+        yield from (source[kind] for source in sources if kind in source)
+
+
+def check_certificate_request(
+    node: str, namespace: str, request: Object, cache: WatchCache
+) -> None:
+    """Reject a PodCertificateRequest unless a pod of this node has a volume that asks for it.
+
+    A signer trusts the identities in the request, so each must be that of the stored object.
+    """
+    spec = request["spec"]
+    if spec["nodeName"] != node:
+        raise NodeRestrictionError(
+            f'PodCertificateRequest.Spec.NodeName="{spec["nodeName"]}", which is not the '
+            f'requesting node "{node}"'
+        )
+    named: dict[str, Object] = {}
+    for role, scope in (("node", ""), ("pod", namespace), ("serviceAccount", namespace)):
+        name, uid = spec[f"{role}Name"], spec[f"{role}UID"]
+        entry = cache.resource("", f"{role.lower()}s").get(scope, name)
+        if entry is None or (found := entry.decode())["metadata"]["uid"] != uid:
+            raise NodeRestrictionError(f'there is no {role.lower()} "{name}" with the UID "{uid}"')
+        named[role] = found
+    pod, subject = named["pod"], f'pod "{namespace}/{spec["podName"]}"'
+    if _node_of(pod) != node:
+        raise NodeRestrictionError(
+            f'{subject} is not running on node "{node}" named in the PodCertificateRequest'
+        )
+    if references.is_mirror(pod):
+        raise NodeRestrictionError(f"{subject} is a mirror pod")
+    if pod["spec"].get("serviceAccountName") != spec["serviceAccountName"]:
+        raise NodeRestrictionError(f"{subject} has another serviceAccountName")
+    if all(each["signerName"] != spec["signerName"] for each in _projected(pod, "podCertificate")):
+        raise NodeRestrictionError(f'{subject} has no volume for the signer "{spec["signerName"]}"')
 
 
 def check_changed_pod(node: str, subresource: str, new: Object, old: Object) -> None:

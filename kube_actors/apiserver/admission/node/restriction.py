@@ -36,6 +36,8 @@ def restrict_create(admission: Admission, obj: Object) -> None:
             own_objects.check_new_slice(node, obj)
         elif resource == ("certificates.k8s.io", "certificatesigningrequests"):
             own_objects.check_signing_request(admission.user.name, obj)
+        elif resource == ("certificates.k8s.io", "podcertificaterequests"):
+            pods.check_certificate_request(node, admission.namespace, obj, admission.cache)
 
 
 def restrict_update(user: User, kind: Kind, subresource: str, new: Object, old: Object) -> None:

@@ -7,12 +7,13 @@ from kube_actors.api import Object
 from kube_actors.apiserver.admission.attributes import Admission
 from kube_actors.apiserver.cache import WatchCache
 
+GATE = "PodTopologyLabelsAdmission"
 _LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 
 def admit(admission: Admission, pod: Object) -> None:
     """Add the node's topology labels to a pod that is created with a ``nodeName``."""
-    if node := (pod.get("spec") or {}).get("nodeName"):
+    if GATE in admission.config.feature_gates and (node := (pod.get("spec") or {}).get("nodeName")):
         pod["metadata"] = labelled(admission.cache, pod["metadata"], node)
 
 

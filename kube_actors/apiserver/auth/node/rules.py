@@ -38,6 +38,7 @@ class NodeRules:
         self._pods = cache.resource("", "pods")
         self._attachments = cache.resource("storage.k8s.io", "volumeattachments")
         self._slices = cache.resource("resource.k8s.io", "resourceslices")
+        self._pod_certificates = cache.resource("certificates.k8s.io", "podcertificaterequests")
         self._special: dict[tuple[str, str], Callable[[str, Attributes], str | None]] = {
             ("", "configmaps"): self._watched,
             ("", "nodes"): self._node,
@@ -46,6 +47,7 @@ class NodeRules:
             ("", "pods"): self._pod,
             ("", "secrets"): self._watched,
             ("", "serviceaccounts"): self._token,
+            ("certificates.k8s.io", "podcertificaterequests"): self._pod_certificate,
             ("coordination.k8s.io", "leases"): self._lease,
             ("resource.k8s.io", "resourceclaims"): self._gotten,
             ("resource.k8s.io", "resourceslices"): self._slice,
@@ -175,6 +177,19 @@ class NodeRules:
         if attributes.fields.required("spec.nodeName") == node:
             return None
         return "can only list/watch/deletecollection resourceslices with nodeName field selector"
+
+    def _pod_certificate(self, node: str, attributes: Attributes) -> str | None:
+        if attributes.subresource:
+            return "nodes may not access the status subresource of PodCertificateRequests"
+        if attributes.verb == "get":
+            entry = self._pod_certificates.get(attributes.namespace, attributes.name)
+            owner = entry.decode()["spec"]["nodeName"] if entry is not None else None
+            return None if owner == node else _unrelated(node)
+        if attributes.verb not in _READ | _CREATE:
+            return f"nodes may not {attributes.verb} podcertificaterequests"
+        if attributes.verb == "create" or attributes.fields.required("spec.nodeName") == node:
+            return None
+        return "can only list/watch podcertificaterequests with nodeName field selector"
 
 
 def _only_get(attributes: Attributes) -> str | None:

@@ -47,6 +47,7 @@ async def changed(call: Call, operation: str, obj: Object, old: Object | None = 
         server.random,
         call.target.subresource,
         old,
+        server.clock.timestamp,
     )
     admit = partial(run_plugins, admission)
     with AdmissionTimer(server.metrics, "admit", operation):

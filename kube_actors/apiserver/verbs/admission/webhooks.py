@@ -64,7 +64,7 @@ async def mutated(
     Raises ``StatusError`` on denial.
     """
     hooks = call.server.admission_webhooks.mutating.current(call.server.cache)
-    if not hooks or request.is_exempt:
+    if not hooks or _is_exempt(call, request):
         return request
     with _in_time(call):
         for index, webhook in enumerate(hooks):
@@ -154,7 +154,7 @@ async def validate(
     """
     hooks = call.server.admission_webhooks.validating.current(call.server.cache)
     request = admission_request(call, operation, obj, old)
-    if request.is_exempt:
+    if _is_exempt(call, request):
         return
     met = [(hook, kind) for hook in hooks if (kind := await _match(call, hook, request))]
     seen = {kind: await _as_seen(call, request, kind) for _, kind in met}
@@ -286,3 +286,9 @@ def _count_failure(
     else:
         more = (("operation", request.operation), ("error_type", "calling_webhook_error"))
         call.server.metrics.count("apiserver_admission_webhook_rejection_count", (*labels, *more))
+
+
+def _is_exempt(call: Call, request: AdmissionRequest) -> bool:
+    if "ExcludeAdmissionWebhookVirtualResources" in call.server.config.feature_gates:
+        return request.is_exempt_from_policies
+    return request.is_exempt

@@ -3,16 +3,15 @@
 import os
 import re
 import tempfile
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, ExitStack
 from pathlib import Path
 from typing import Any, Final
 
 import anyio
 
-from kube_actors.api import StatusError
+from kube_actors.api import SUPPORTED_VERSIONS, StatusError, release_of
 from kube_actors.api.manifest import dump_yaml
-from kube_actors.api.openapi import documents
 from kube_actors.cluster.addresses import NoFreeBlock
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config.nodes import NodeSpec
@@ -49,7 +48,8 @@ StartCluster = Callable[[dict[str, Any]], AbstractAsyncContextManager[Cluster]]
 class _Entry:
     """A cluster from the beginning of its creation until it has stopped."""
 
-    def __init__(self) -> None:
+    def __init__(self, version: dict[str, str]) -> None:
+        self.version = version
         self.cluster: Cluster | None = None
         self.problem = "it was interrupted or deleted"
         self.scope, self.kubeconfigs = anyio.CancelScope(), ExitStack()
@@ -82,14 +82,24 @@ class _Call:
             raise Refused(f"--config: {error}") from None
 
 
-def _check_node_image(image: str) -> None:
-    """Raise Refused unless the image's tag names the Kubernetes release that clusters here have."""
-    release = documents.VERSION.rpartition(".")[0]
-    if not re.search(rf":{re.escape(release)}\b", image):
-        raise Refused(
-            f"the node image {image} cannot be used, because the cluster is Kubernetes {release}: "
-            f"omit the image, or name kindest/node:{documents.VERSION}"
-        )
+def _version_of_images(images: Iterable[str | None]) -> dict[str, str]:
+    """Return the argument of ``Cluster`` for the version in the node images' tags, if any.
+
+    Raises Refused for a tag that names no supported version, and for different versions.
+    """
+    versions = set()
+    for image in filter(None, images):
+        tag = re.search(r":(v?[0-9]+\.[0-9]+(\.[0-9]+)?)([-_][^/]*)?$", image.partition("@")[0])
+        try:
+            if not tag:
+                raise ValueError(f"its tag must name a Kubernetes version, {SUPPORTED_VERSIONS}")
+            versions.add(str(release_of(tag[1])))
+        except ValueError as error:
+            raise Refused(f"the node image {image} cannot be used: {error}") from None
+    if len(versions) > 1:
+        listed = " and ".join(sorted(versions))
+        raise Refused(f"the node images are of Kubernetes {listed}: give all nodes one version")
+    return {"kubernetes_version": versions.pop()} if versions else {}
 
 
 class Kind:
@@ -189,11 +199,11 @@ class Kind:
             raise Refused(f"--wait takes a duration such as 30s or 5m, not {wait!r}") from None
         if not re.fullmatch(r"[a-z0-9.-]+", name):
             raise Failed(f"{name!r} is not a valid cluster name: use only a-z, 0-9, '.' and '-'")
-        for image in filter(None, (call.flags.get("image"), *(n.image for n in config.nodes))):
-            _check_node_image(image)
+        image = call.flags.get("image")  # As in kind, it replaces the nodes' own images.
+        version = _version_of_images([image] if image else (node.image for node in config.nodes))
         if name in self._entries:
             raise Failed(f'node(s) already exist for a cluster with the name "{name}"')
-        entry = self._entries[name] = _Entry()
+        entry = self._entries[name] = _Entry(version)
         invocation.background.start_soon(
             self._run_cluster, name, config, invocation.directory, path, entry
         )
@@ -221,7 +231,7 @@ class Kind:
                 # Like a node of kind, a node has only the images that were loaded or pulled.
                 images = {"local_images": ImagePolicy(store=directory / "images")}
                 arguments = config.arguments(name, self._nodes, working_dir)
-                async with self._start(arguments | images) as cluster:
+                async with self._start(arguments | images | entry.version) as cluster:
                     await mark_control_plane(cluster, config)
                     await add_component_pods(cluster)
                     entry.cluster = cluster
