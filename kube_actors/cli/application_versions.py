@@ -7,7 +7,7 @@ from typing import Any
 import click
 from attrs import evolve
 
-from kube_actors.api import Object
+from kube_actors.api import Object, Release
 from kube_actors.api.manifest import MANIFEST_SUFFIXES
 from kube_actors.campaign.charts import (
     chart_field,
@@ -34,7 +34,7 @@ from kube_actors.faults import WORKLOAD_KINDS
 from kube_actors.serialization import has_suffix
 
 
-def read_versions(options: dict[str, Any]) -> tuple[Version, Version | None]:
+def read_versions(options: dict[str, Any], kubernetes: Release) -> tuple[Version, Version | None]:
     """Return the version to test, and the version before it if there is one. Raises ValueError.
 
     The charts' files last until the command ends.
@@ -44,12 +44,12 @@ def read_versions(options: dict[str, Any]) -> tuple[Version, Version | None]:
         raise ValueError("--values and --set configure a Helm chart, but no -f argument is a chart")
     _name_skipped_directories(paths)
     complete: dict[Path, Path] = {}
-    new = _read_version(paths, options, complete)
+    new = _read_version(paths, options, kubernetes, complete)
     if not old_paths:
         return new, None
     if all(map(find_chart, old_paths)):
         old_paths = _with_old_charts(paths, old_paths)
-    return new, _read_version(old_paths, options, complete)
+    return new, _read_version(old_paths, options, kubernetes, complete)
 
 
 def _name_skipped_directories(paths: Sequence[Path]) -> None:
@@ -79,14 +79,15 @@ def _with_old_charts(paths: Sequence[Path], old_charts: Sequence[Path]) -> list[
 
 
 def _read_version(
-    paths: Sequence[Path], options: dict[str, Any], complete: dict[Path, Path]
+    paths: Sequence[Path], options: dict[str, Any], kubernetes: Release, complete: dict[Path, Path]
 ) -> Version:
     """Render some sources. ``complete`` has each chart's copy with its dependencies."""
     if not any(map(is_rendered, paths)):
         return Version(read_manifest(paths))  # These remember their lines, for error messages.
     objects: list[Object] = []
     charts: list[Chart] = []
-    for part in render_each(paths, options["namespace"], options["values"], options["set"]):
+    helm_options = options["namespace"], options["values"], options["set"]
+    for part in render_each(paths, *helm_options, kubernetes=kubernetes):
         span = range(len(objects), len(objects) + len(part.objects))
         objects += part.objects
         if not part.chart:
@@ -126,7 +127,9 @@ def with_upgrade(plan: Plan, *, by_default: bool) -> Plan:
     objects = [
         obj
         for chart in charts
-        for obj in render_upgrade(chart.path, chart.options, plan.namespace, installed)
+        for obj in render_upgrade(
+            chart.path, chart.options, plan.namespace, installed, plan.kubernetes
+        )
     ]
     objects += (hook for chart in charts[len(plan.charts) :] for hook in chart.hooks)
     is_to_itself = is_due and bool(plan.charts) and not plan.upgrade_from

@@ -7,7 +7,14 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors._base.near_miss import did_you_mean
-from kube_actors.cli.flags import EXTRA_MOUNT, EXTRA_MOUNT_HELP, ISOLATION, ISOLATION_HELP
+from kube_actors.api import release_of
+from kube_actors.cli.flags import (
+    EXTRA_MOUNT,
+    EXTRA_MOUNT_HELP,
+    ISOLATION,
+    ISOLATION_HELP,
+    KUBERNETES_VERSION,
+)
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import NODES, Duration, InputPath, Limit, Share, is_given
 from kube_actors.cli.protocol import OPTION_HELP, PROTOCOL_HELP, protocol_of
@@ -47,6 +54,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
         "An image catalogue: a file that maps image names to the programs that pods run.",
         _FILE,
     ),
+    "--kubernetes-version": KUBERNETES_VERSION,
     "--masters": ("1, 3 or 5.", {"default": 3}),
     "--nodes": ("The number of nodes.", {"default": 3, "type": NODES}),
     "--protocol": (PROTOCOL_HELP, {"metavar": "NAME"}),
@@ -187,7 +195,8 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         raise ValueError(
             "a --rate below 1 could miss an outage: raise it, or omit --max-outage and --max-errors"
         )
-    map_user_ids(_runtimes(options, _read_cluster_file(options["config"])))
+    in_file = _read_cluster_file(options["config"])
+    map_user_ids(_runtimes(options, in_file))
     files, namespace = options["schedule"], options["namespace"]
     warnings: list[str] = []
     schedule = chaos.read_faults(
@@ -199,7 +208,8 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
             "--schedule: all Chaos Mesh experiments in the file are skipped, so "
             "no fault would be injected"
         )
-    version, old_version = read_versions(options)
+    kubernetes = (options | in_file | _version_flag(options))["kubernetes_version"]
+    version, old_version = read_versions(options, release_of(kubernetes))
     plan = chaos.Plan(
         version.manifests,
         charts=version.charts,
@@ -214,7 +224,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         nodes=options["nodes"],
         duration_s=options["duration"],
         recover_s=options["recover"],
-        cluster={"images": read_images(options["images"])},
+        cluster={"images": read_images(options["images"]), "kubernetes_version": kubernetes},
         namespace=namespace,
         limits=_read_limits(options),
         rate=options["rate"],
@@ -428,8 +438,13 @@ def _read_cluster(options: dict[str, Any], pod_network: str, *, is_virtual: bool
 
     given = {name: options[name] for name in filter(is_given, ("masters", "nodes"))}
     given |= {"pod_network": pod_network} | ({"runtime": "simulated"} if is_virtual else {})
-    nodes = _node_settings(options)
-    return cluster_arguments(options["config"], given | nodes) if options["config"] else nodes
+    flags = _node_settings(options) | _version_flag(options)
+    return cluster_arguments(options["config"], given | flags) if options["config"] else flags
+
+
+def _version_flag(options: dict[str, Any]) -> dict[str, str]:
+    """Return the argument of ``Cluster`` for ``--kubernetes-version``, if that is given."""
+    return {name: options[name] for name in filter(is_given, ("kubernetes_version",))}
 
 
 def _node_settings(options: dict[str, Any]) -> dict[str, Any]:

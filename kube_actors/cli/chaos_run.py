@@ -52,8 +52,8 @@ class SetUpError(click.ClickException):
         "--accepted --update-accepted",
         "The search": "--sweep* --seed --runs --seeds --time --jobs --schedule --duration "
         "--recover --remedies --shrink --repeats",
-        "The cluster and its clock": "--config --masters --nodes --protocol* --pod-network "
-        "--isolation --extra-mount --real-time --skip-idle --no-jumps",
+        "The cluster and its clock": "--config --masters --nodes --kubernetes-version "
+        "--protocol* --pod-network --isolation --extra-mount --real-time --skip-idle --no-jumps",
     },
     context_settings={"show_default": True},
 )

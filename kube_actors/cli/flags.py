@@ -105,13 +105,13 @@ def _version(context: click.Context, option: click.Parameter, text: str) -> str:
     return text
 
 
+KUBERNETES_VERSION: tuple[str, dict[str, Any]] = (
+    f"The version of Kubernetes, whose kinds and feature gates apply: {SUPPORTED_VERSIONS}.",
+    {"default": DEFAULT_RELEASE.minor, "metavar": "VERSION", "callback": _version},
+)
+"""The help and the other settings of ``--kubernetes-version``."""
 kubernetes_version = click.option(
-    "--kubernetes-version",
-    default=DEFAULT_RELEASE.minor,
-    show_default=True,
-    metavar="VERSION",
-    callback=_version,
-    help=f"The version of Kubernetes, whose kinds and feature gates apply: {SUPPORTED_VERSIONS}.",
+    "--kubernetes-version", help=KUBERNETES_VERSION[0], show_default=True, **KUBERNETES_VERSION[1]
 )
 
 api = together(

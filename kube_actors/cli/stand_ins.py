@@ -53,20 +53,14 @@ def _kind(options: ClusterOptions) -> Kind:
     cluster = options.cluster()  # Bad options are rejected before the command starts.
     if not cluster.config.nodes:
         raise click.UsageError("a cluster of --as kind needs a node: pass --nodes 1 or more")
-    return Kind(partial(_running_cluster, options), cluster.config.nodes)
+    release = cluster.config.release if options.is_given("kubernetes_version") else None
+    return Kind(partial(_running_cluster, options), cluster.config.nodes, release)
 
 
 @asynccontextmanager
 async def _running_cluster(
     options: ClusterOptions, arguments: dict[str, Any]
 ) -> AsyncIterator[Cluster]:
-    if options.is_given("kubernetes_version") and (tagged := arguments.get("kubernetes_version")):
-        wanted = release_of(options["kubernetes_version"]).minor
-        if release_of(tagged).minor != wanted:
-            raise InvalidConfig(
-                f"its node image is of Kubernetes {tagged}, but --kubernetes-version is {wanted}: "
-                "omit one of them"
-            )
     cluster = options.cluster(
         timings=evolve(options.timings(), paced_controllers=True), **arguments
     )

@@ -1,7 +1,8 @@
-"""The API server follows the default feature gates of Kubernetes 1.36."""
+"""The API server follows the default feature gates of its version of Kubernetes."""
 
 import pytest
 
+from kube_actors.api import Release
 from kube_actors.api.data import definitions
 from kube_actors.api.strategy.feature_gates import _GATE_OF
 from tests.apiserver.auth.test_tokens import KEY
@@ -9,7 +10,7 @@ from tests.apiserver.memory_store import MemoryStore
 from tests.apiserver.world import MERGE, PODS, pod, world
 
 SETS = "/apis/apps/v1/namespaces/default/statefulsets"
-GATE_ON = frozenset({"MaxUnavailableStatefulSet"})
+OLDER = Release("1.36")
 
 
 def strategy(**rolling):
@@ -28,14 +29,15 @@ def max_unavailable(obj):
 
 def test_every_gated_field_is_in_the_schema():
     for name in _GATE_OF:
-        definition, _, field = name.rpartition(".")
+        group, type_, field = name.split(".")
+        definition = f"io.k8s.api.{group}.{'v2' if group == 'autoscaling' else 'v1'}.{type_}"
         assert field in definitions()[definition]["properties"], name
 
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("value", [0, 2])
 async def test_a_field_of_a_disabled_gate_is_dropped_before_validation(value):
-    async with world() as w:
+    async with world(release=OLDER) as w:
         created = await w.ok("POST", SETS, stateful_set(maxUnavailable=value))
         patch = {"spec": strategy(maxUnavailable=value)}
         patched = await w.ok("PATCH", f"{SETS}/db", patch, content_type=MERGE)
@@ -49,7 +51,7 @@ async def test_a_gated_field_is_dropped_from_every_item_of_a_list():
     body = pod("a")
     body["spec"]["volumes"] = [{"name": "a", "projected": {"sources": sources}}]
     body["spec"]["containers"][0]["lifecycle"] = {"stopSignal": "SIGINT"}
-    async with world() as w:
+    async with world(release=OLDER) as w:
         spec = (await w.ok("POST", PODS, body))["spec"]
     assert spec["volumes"][0]["projected"]["sources"] == [{}, {}]
     assert spec["containers"][0]["lifecycle"] == {}
@@ -58,9 +60,9 @@ async def test_a_gated_field_is_dropped_from_every_item_of_a_list():
 @pytest.mark.anyio
 async def test_a_stored_object_keeps_the_field_of_a_disabled_gate_until_it_is_removed():
     store = MemoryStore()
-    async with world(store=store, feature_gates=GATE_ON) as w:
-        assert max_unavailable(await w.ok("POST", SETS, stateful_set())) == 1
     async with world(store=store) as w:
+        assert max_unavailable(await w.ok("POST", SETS, stateful_set())) == 1
+    async with world(store=store, release=OLDER) as w:
         for sent, stored in ((3, 3), (None, None), (3, None)):
             patch = {"spec": strategy(maxUnavailable=sent)}
             patched = await w.ok("PATCH", f"{SETS}/db", patch, content_type=MERGE)

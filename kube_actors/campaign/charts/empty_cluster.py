@@ -15,7 +15,7 @@ Resource = tuple[str, str, str]
 
 
 def discovery(resources: Sequence[Resource], version: str) -> dict[str, Any]:
-    """Return the discovery documents by URL path, for a Kubernetes ``version`` such as 1.36.0."""
+    """Return the discovery documents by URL path, for a Kubernetes ``version`` such as 1.37.0."""
     major, minor, _ = version.split(".")
     groups: dict[str, list[dict[str, str]]] = {}
     documents: dict[str, Any] = {

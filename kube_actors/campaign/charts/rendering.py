@@ -9,7 +9,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.api import BUILTIN, Object
+from kube_actors.api import DEFAULT_RELEASE, Kinds, Object, Release
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
 from kube_actors.campaign.charts.dependencies import with_dependencies
 from kube_actors.campaign.charts.hooks import (
@@ -26,7 +26,6 @@ from kube_actors.serialization import has_suffix, parse_document, read_document
 
 _CHART = "Chart.yaml"
 _KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
-_KUBE_VERSION = "1.36.0"
 _FIRST = (
     "Namespace",
     "CustomResourceDefinition",
@@ -70,21 +69,22 @@ def render(
     settings: Sequence[str] = (),
     installed: Sequence[Object] = (),
     warn: Callable[[str], None] = lambda text: None,
+    kubernetes: Release = DEFAULT_RELEASE,
 ) -> list[Object]:
     """Return the objects of a chart, a kustomization, a manifest, or a sequence of these.
 
     Rendered objects are sorted into the order of installation; plain manifests keep theirs.
     ``namespace``, ``values`` and ``settings`` are Helm's ``--namespace``, ``--values`` and
-    ``--set``. A chart's templates can detect the built-in kinds, and the kinds of three sets of
-    CRDs: those in ``installed``, those of earlier sources, and its own. ``warn`` is called for each
-    hook Job or Pod that is left out.
+    ``--set``. A chart's templates can detect the version ``kubernetes``, its built-in kinds, and
+    the kinds of three sets of CRDs: those in ``installed``, those of earlier sources, and its own.
+    ``warn`` is called for each hook Job or Pod that is left out.
 
     Raises:
         ValueError: The renderer is not installed, or has failed.
         MalformedManifest: A manifest cannot be parsed.
     """
     objects: list[Object] = []
-    for part in render_each(source, namespace, values, settings, installed):
+    for part in render_each(source, namespace, values, settings, installed, kubernetes):
         objects += part.objects
         current_redactor().update(Redactor.of([*objects, *part.hooks]))
         for hook in filter(is_hook_workload, part.hooks):
@@ -98,12 +98,13 @@ def render_each(
     values: Sequence[Path],
     settings: Sequence[str],
     installed: Sequence[Object] = (),
+    kubernetes: Release = DEFAULT_RELEASE,
 ) -> Iterator[Rendered]:
     """Like ``render``, but yield one result per source, with what Helm needs to install it."""
     if isinstance(source, list | tuple) and any(map(is_rendered, source)):
         known = [*installed]
         for each in source:
-            for part in render_each(each, namespace, values, settings, tuple(known)):
+            for part in render_each(each, namespace, values, settings, tuple(known), kubernetes):
                 known += part.objects
                 yield part
     elif chart := find_chart(source):
@@ -113,7 +114,7 @@ def render_each(
         release = release_name(chart)
         with with_dependencies(chart) as complete:
             arguments = ["template", release, str(complete.absolute()), "--include-crds", *options]
-            template = _Template(chart, arguments, namespace or "default", installed)
+            template = _Template(chart, arguments, namespace or "default", installed, kubernetes)
             objects = template.render(_chart_crds(chart, complete))
         current_redactor().update(Redactor.of(objects, installed, settings))
         hooks = [obj for obj in objects if is_install_hook(obj) and not is_installed(obj)]
@@ -129,7 +130,11 @@ def render_each(
 
 
 def render_upgrade(
-    chart: Path, options: Sequence[str], namespace: str, installed: Sequence[Object]
+    chart: Path,
+    options: Sequence[str],
+    namespace: str,
+    installed: Sequence[Object],
+    kubernetes: Release,
 ) -> list[Object]:
     """Return what an upgrade or a rollback of a chart creates, including the hooks.
 
@@ -138,8 +143,8 @@ def render_upgrade(
     arguments = ["template", release_name(chart), str(chart), *options]
     for more in (["--is-upgrade"], []):  # An upgrade may need the results of `lookup`.
         with suppress(ValueError):
-            objects = _Template(chart, [*arguments, *more], namespace, installed).render(())
-            return list(filter(is_upgrade_object, objects))
+            template = _Template(chart, [*arguments, *more], namespace, installed, kubernetes)
+            return list(filter(is_upgrade_object, template.render(())))
     return []
 
 
@@ -151,6 +156,7 @@ class _Template:
     arguments: Sequence[str]
     namespace: str
     installed: Sequence[Object]
+    kubernetes: Release
 
     def render(self, crds: Sequence[Object]) -> list[Object]:
         """Render the chart as if ``crds``, the CRDs that it ships, were already installed.
@@ -173,17 +179,17 @@ class _Template:
         return objects if enabled == assumed else self._after(enabled)
 
     def _after(self, crds: Sequence[Object]) -> list[Object]:
-        known = [*self.installed, *crds]
-        arguments = [*self.arguments, f"--kube-version={_KUBE_VERSION}"]
-        arguments += (f"--api-versions={name}" for name in _api_versions(known))
+        known, builtin = [*self.installed, *crds], self.kubernetes.kinds
+        arguments = [*self.arguments, f"--kube-version={self.kubernetes}"]
+        arguments += (f"--api-versions={name}" for name in _api_versions(builtin, known))
         try:
             objects = rendered_objects(self.chart, "helm", arguments)
         except ValueError:
             with suppress(ValueError):  # The chart may need the results of `lookup`.
                 return self._online([*arguments, "--dry-run=server"], known, self.installed)
             raise
-        # Offline, Helm assumes that removed API versions are still served.
-        if any(map(_is_removed, objects)):
+        # Offline, Helm assumes that all API versions that it knows are served.
+        if any(_is_unserved(builtin, obj) for obj in objects):
             # Keep the output: the API's later rejection of the object is the clearer error.
             with suppress(ValueError):
                 return self._online([*arguments, "--validate"], [*known, *objects], None)
@@ -195,9 +201,13 @@ class _Template:
         """Run Helm against a stub API server that has the ``known`` CRDs and ``stored`` objects."""
         from kube_actors.campaign.charts.empty_cluster import contents, discovery, serving
 
-        resources = [(kind.api_version, kind.kind, kind.plural) for kind in BUILTIN.all()]
+        resources = [
+            (kind.api_version, kind.kind, kind.plural) for kind in self.kubernetes.kinds.all()
+        ]
         resources += [(*p, f"{p[1].lower()}s") for obj in known for p in defined_kinds(obj)]
-        documents = discovery(list(dict.fromkeys(resources)), _KUBE_VERSION)
+        documents = discovery(
+            list(dict.fromkeys(resources)), str(self.kubernetes).removeprefix("v")
+        )
         if stored is not None:
             documents |= contents(resources, stored, self.namespace)
         with serving(documents) as url:
@@ -251,17 +261,17 @@ def defined_kinds(obj: Object) -> list[tuple[str, str]]:
     return []
 
 
-def _api_versions(objects: Sequence[Object]) -> list[str]:
+def _api_versions(builtin: Kinds, objects: Sequence[Object]) -> list[str]:
     """List the served API versions for Helm, as GROUP/VERSION and GROUP/VERSION/Kind."""
-    kinds = [(kind.api_version, kind.kind) for kind in BUILTIN.all()]
+    kinds = [(kind.api_version, kind.kind) for kind in builtin.all()]
     kinds += [pair for obj in objects for pair in defined_kinds(obj)]
     return sorted({name for version, kind in kinds for name in (version, f"{version}/{kind}")})
 
 
-def _is_removed(obj: Object) -> bool:
-    """Check whether an object uses a version of a built-in API group that is no longer served."""
-    served = {kind.api_version for kind in BUILTIN.all()}
-    groups = {"extensions", *(name.rpartition("/")[0] for name in served)}
+def _is_unserved(builtin: Kinds, obj: Object) -> bool:
+    """Check whether an object uses a version of a built-in API group that is not served."""
+    served = {kind.api_version for kind in builtin.all()}
+    groups = {"extensions", *(group.name for group in DEFAULT_RELEASE.kinds.groups())}
     version = str(obj.get("apiVersion"))
     return version.rpartition("/")[0] in groups and version not in served
 

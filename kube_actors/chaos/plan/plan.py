@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from attrs import Factory, frozen
 
-from kube_actors.api import Object
+from kube_actors.api import DEFAULT_RELEASE, Object, Release, release_of
 from kube_actors.campaign import Check
 from kube_actors.campaign.suite import TestCase
 from kube_actors.chaos.plan.workloads import choose_workload
@@ -262,6 +262,11 @@ class Plan:
         """The charts to install with Helm; on virtual time, only for an upgrade or for hooks."""
         needs_helm = any(chart.upgrades_earlier or chart.hooks for chart in self.charts)
         return self.charts if self.real_time or self.has_upgrade or needs_helm else ()
+
+    @property
+    def kubernetes(self) -> Release:
+        """The version of Kubernetes that ``cluster`` asks for."""
+        return release_of(self.cluster.get("kubernetes_version", DEFAULT_RELEASE))
 
     @property
     def scripts_real_pods(self) -> bool:

@@ -86,7 +86,8 @@ class Rehearsal(ClusterRun[Slots]):
             for node in self._nodes
         ]
         admission = [*self._storage.admission(), Mutating("pods", _drop_needs, operations="CREATE")]
-        return Cluster(1, nodes, timings=Timings(lazy_leases=True), admission=admission)
+        timings, version = Timings(lazy_leases=True), str(self._plan.kubernetes)
+        return Cluster(1, nodes, timings=timings, admission=admission, kubernetes_version=version)
 
     async def set_up(self) -> None:
         """Apply the manifests, and wait until the scheduler places no further pod."""

@@ -18,7 +18,7 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from kube_actors.api import Object
+from kube_actors.api import Object, Release
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
 from kube_actors.campaign import helm_environment
 from kube_actors.chaos.plan import Chart, Plan, patched
@@ -44,7 +44,7 @@ _Key = tuple[str, ...]
 
 def with_chart_values(plan: Plan, rows: Sequence[Row]) -> list[Row]:
     """Return the rows, adding Helm ``--set`` values to each suggested fix that a chart supports."""
-    renderers = [_Renderer(chart, plan.namespace) for chart in plan.charts]
+    renderers = [_Renderer(chart, plan.namespace, plan.kubernetes) for chart in plan.charts]
     found = []
     for row in rows:
         remedy = row.weakness.remedy
@@ -56,8 +56,8 @@ def with_chart_values(plan: Plan, rows: Sequence[Row]) -> list[Row]:
 
 
 class _Renderer:
-    def __init__(self, chart: Chart, namespace: str) -> None:
-        self._chart, self._namespace = chart, namespace
+    def __init__(self, chart: Chart, namespace: str, kubernetes: Release) -> None:
+        self._chart, self._namespace, self._kubernetes = chart, namespace, kubernetes
 
     def values_for(self, patch: Object) -> tuple[str, ...]:
         """Return the Helm ``--set`` arguments with the same effect as a patch, or () if none."""
@@ -134,7 +134,7 @@ class _Renderer:
         Returns no objects if Helm rejects the settings.
         """
         command = ["helm", "template", self._chart.release, str(path), *self._chart.options]
-        command += ["--kube-version=1.36.0", *(f"--set={setting}" for setting in settings)]
+        command += [f"--kube-version={self._kubernetes}", *(f"--set={each}" for each in settings)]
         try:
             with helm_environment() as env:
                 done = subprocess.run(

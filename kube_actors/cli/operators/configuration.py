@@ -41,7 +41,10 @@ _ARGUMENTS = "arguments"
 _ACTIONS = ("config", "discover", "save-config", "dry-run", "list", "save-stand-ins", "record")
 _ONE_RUN = ("seed", "point", "inject", "scenario", "list-scenarios")
 _RUNS = ("seed", "seeds", "runs", "point")
-_OF_TRIALS = ("setup", "nodes", "account", "stand_ins", "images", "runtime", "quiet_s", "settle_s")
+_OF_TRIALS = (
+    *("setup", "nodes", "account", "stand_ins", "images", "runtime", "quiet_s", "settle_s"),
+    "kubernetes_version",
+)
 _PROGRAMS = ("python", "operator", "operator-image", "suite")
 _AS_TYPED = ("env", "set", _ARGUMENTS)
 _TO_COMPLETE = (
@@ -441,16 +444,17 @@ def _file_text(ctx: click.Context) -> str:
 
 def _redactor(ctx: click.Context) -> "Redactor":
     """Return the command's redactor, which knows the Secrets of the options' manifests."""
-    from kube_actors.api import StatusError
+    from kube_actors.api import StatusError, release_of
     from kube_actors.campaign.charts import render
     from kube_actors.campaign.redaction import current_redactor
 
-    given = _given(ctx)
+    given, kubernetes = _given(ctx), release_of(ctx.params["kubernetes_version"])
+    values, settings = given.get("values", ()), given.get("set", ())
     for name in ("from", *_MANIFESTS):
         sources = given.get(name, ())
         for source in sources if isinstance(sources, tuple) else [sources]:
             with suppress(ValueError, OSError, StatusError):  # A run reports what is wrong.
-                render(source, values=given.get("values", ()), settings=given.get("set", ()))
+                render(source, values=values, settings=settings, kubernetes=kubernetes)
     return current_redactor()
 
 

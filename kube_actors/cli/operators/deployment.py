@@ -84,6 +84,7 @@ def make_deployment(options: dict[str, Any]) -> "Deployment | None":
         return once(
             read_deployment,
             sources,
+            kubernetes_version=options["kubernetes_version"],
             name=workload or "",
             namespace=namespace or "",
             values=values,

@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
+from kube_actors.cli.flags import kubernetes_version
 from kube_actors.cli.operators.configuration import configuration_options
 from kube_actors.cli.operators.deployment import deployment_options, make_deployment
 from kube_actors.cli.operators.recording import RecordingCommand, record_option
@@ -21,7 +22,7 @@ from kube_actors.cli.operators.stand_ins import (
 )
 from kube_actors.cli.operators.suite import suite_option, test_suite
 from kube_actors.cli.output import echo, show_progress
-from kube_actors.cli.parameters import NODES, InputPath, Manifest, Number
+from kube_actors.cli.parameters import NODES, InputPath, Manifest, Number, is_given
 
 _INPUT = InputPath(dir_okay=True)
 _COUNT = click.IntRange(1)
@@ -47,7 +48,8 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
         "Checks": "--expect --always --ignore --without --accepted --update-accepted",
         "The search": "--explore --fault --list --point --inject --schedules --budget --findings "
         "--seed --runs --seeds --jobs --no-cache",
-        "The cluster and its clock": "--masters --nodes --quiet --settle --pace --skip-idle",
+        "The cluster and its clock": "--masters --nodes --kubernetes-version --quiet --settle "
+        "--pace --skip-idle",
     },
 )
 @suite_option
@@ -179,6 +181,7 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
     metavar="NAMESPACE/NAME",
     help="The operator's service account, defined in --setup.",
 )
+@kubernetes_version
 @click.option("--masters", type=int, help="Number of masters: 1, 3 or 5 [default: 1].")
 @click.option("--nodes", type=click.IntRange(max=NODES.max), help="Worker nodes [default: 1].")
 @click.option(
@@ -246,6 +249,8 @@ def test(
         runner = make_runner(operator, python, pace, options)
         options["deployment"] = make_deployment(options)
         draft = options.pop("save_stand_ins")
+        if not is_given("kubernetes_version"):
+            del options["kubernetes_version"]
         given = {name: value for name, value in options.items() if value not in (None, ())}
         test = operators.OperatorTest(runner, **given)
         fetch_images_of(test)

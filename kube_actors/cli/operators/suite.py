@@ -23,6 +23,7 @@ _OPTIONS: Final = (
     *("suite", "scenarios", "list_scenarios", "inject", "fault", "without", "explore"),
     *("accepted", "update_accepted", "no_cache", "budget", "findings", "time", "jobs"),
     *("report", "json", "build", "env", "setup", "nodes", "runtime", "images", "skip_idle"),
+    "kubernetes_version",
 )
 _ORACLES: Final = ("quiescence", "finalizers")
 _TIME_S: Final = 300.0
@@ -118,7 +119,7 @@ def _settings(options: dict[str, Any], campaign: CampaignOptions) -> "Settings":
 
 
 def _clusters(options: dict[str, Any]) -> "Clusters":
-    from kube_actors.api import StatusError
+    from kube_actors.api import StatusError, release_of
     from kube_actors.campaign.charts import render
     from kube_actors.cli.image_catalogue import read_images
     from kube_actors.cluster import NodeSpec
@@ -131,10 +132,14 @@ def _clusters(options: dict[str, Any]) -> "Clusters":
         raise click.UsageError("--suite needs Linux")
     map_user_ids([options["runtime"]])
     runtime = options["runtime"] or ("simulated" if NAMESPACES.obstacle() else machine_runtime())
+    release = release_of(options["kubernetes_version"])
     with as_usage_error(ValueError, StatusError, prefix="--setup: "):
-        setup = render(list(options["setup"])) if options["setup"] else []
+        setup = render(list(options["setup"]), kubernetes=release) if options["setup"] else []
     nodes = [NodeSpec(runtime=runtime)] * (1 if options["nodes"] is None else options["nodes"])
-    return Clusters(nodes, read_images(options["images"]), setup, options["skip_idle"] is not False)
+    images, skips_idle = read_images(options["images"]), options["skip_idle"] is not False
+    return Clusters(
+        nodes, images, setup, skips_idle, release if is_given("kubernetes_version") else None
+    )
 
 
 class _Progress:

@@ -3,13 +3,14 @@
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from copy import deepcopy
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
 from attrs import evolve, field, frozen
 
-from kube_actors.api import BUILTIN, Kind, Object
+from kube_actors.api import BUILTIN, DEFAULT_RELEASE, Kind, Object, Release, release_of
 from kube_actors.api.schema import validate_structure
 from kube_actors.campaign.charts import find_chart, in_install_order, render
 from kube_actors.operators.deployment.certificates import client_configs, make_certificates
@@ -78,6 +79,11 @@ class Deployment:
         return evolve(self, pod=pod, notes=notes, files=files)
 
     @property
+    def kubernetes(self) -> Release:
+        """The version of Kubernetes that the manifests were rendered for."""
+        return release_of(self.origin.get("kubernetes_version", DEFAULT_RELEASE))
+
+    @property
     def account(self) -> str:
         """The pod's service account as NAMESPACE/NAME, or "" without a pod."""
         return f"{self.namespace}/{self.pod['spec']['serviceAccountName']}" if self.pod else ""
@@ -105,6 +111,7 @@ def read_deployment(
     no_args: bool = False,
     host_network: bool = False,
     certificates: Sequence[str] = (),
+    kubernetes_version: str = DEFAULT_RELEASE.minor,
 ) -> Deployment:
     """Render the manifests that install an operator, and find the operator's workload in them.
 
@@ -117,6 +124,7 @@ def read_deployment(
         no_args: Do not pass the container's arguments to the operator.
         host_network: Whether a ``Command`` shares this machine's network.
         certificates: Further absolute paths of the webhooks' certificate, key or authority.
+        kubernetes_version: The version that a chart is rendered for, and that its tests run on.
 
     Raises:
         ValueError: The source cannot be rendered, or it is not clear which workload is the
@@ -130,7 +138,8 @@ def read_deployment(
     if relative := [path for path in certificates if not path.startswith("/")]:
         raise ValueError(f"--certificate takes an absolute path, not {relative[0]!r}")
     files = [Path(path) for path in values]
-    rendered = deepcopy(render(source, namespace=namespace, values=files, settings=settings))
+    render_here = partial(render, namespace=namespace, kubernetes=release_of(kubernetes_version))
+    rendered = deepcopy(render_here(source, values=files, settings=settings))
     filled = fill_placeholders(list(filter(_builtin_kind, rendered)), namespace or "default")
     unknown_fields = list(filter(None, map(_validate_and_prune, rendered)))
     workload_name, _, container_name = name.partition("/")

@@ -11,7 +11,7 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from kube_actors.api import Object
+from kube_actors.api import DEFAULT_RELEASE, Object, release_of
 from kube_actors.campaign.charts import defined_kinds, render
 from kube_actors.operators.deployment.deployment import Deployment, read_deployment
 from kube_actors.operators.discovery import made_up
@@ -98,7 +98,9 @@ class Candidates:
         self.repository = Repository()
         self.inputs = Inputs(self.repository)
         self._read_deployment = read or cache(read_deployment)
-        self.setup = render(list(given["setup"])) if "setup" in given else []
+        self._version = given.get("kubernetes-version", DEFAULT_RELEASE.minor)
+        kubernetes = release_of(self._version)
+        self.setup = render(list(given["setup"]), kubernetes=kubernetes) if "setup" in given else []
         has_inputs = given.keys() & {"example", "step", "record"}
         self.needs_inputs = not (has_inputs or any(map(has_custom_group, self.setup)))
 
@@ -233,6 +235,7 @@ class Candidates:
             no_args="no-args" in given,
             host_network="host-network" in given,
             certificates=tuple(given.get("certificate", ())),
+            kubernetes_version=self._version,
         )
 
 

@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from kube_actors.api import BUILTIN, Object, StatusError
+from kube_actors.api import BUILTIN, DEFAULT_RELEASE, Object, Release, StatusError, release_of
 from kube_actors.campaign import read_checks, suggestion
 from kube_actors.campaign.charts import render
 from kube_actors.client import Client
@@ -80,6 +80,7 @@ class OperatorTest:
             app. A path names an image catalogue.
         runtime: "oci", "runc" or "crun" lets the other pods run their real images. A ``Program``
             then runs as a command, on skipped time. By default pods are simulated.
+        kubernetes_version: As for ``Cluster``. The default is that of ``deployment``.
 
     Attributes:
         image_policy: With a ``runtime``, how the nodes get their images.
@@ -110,8 +111,17 @@ class OperatorTest:
         stand_ins: str | Path | Mapping[str, Any] | None = None,
         images: str | Path | Mapping[str, Any] | None = None,
         runtime: str | None = None,
+        kubernetes_version: str | None = None,
     ) -> None:
         self.arguments = given_arguments(OperatorTest, locals(), skip="operator")
+        rendered_for = deployment.kubernetes if deployment else DEFAULT_RELEASE
+        version = rendered_for if kubernetes_version is None else kubernetes_version
+        self.kubernetes: Release = _read_argument("kubernetes_version", release_of, version)
+        if deployment and rendered_for != self.kubernetes:
+            raise InvalidTest(
+                f"kubernetes_version: the deployment was read for {rendered_for}: give the version "
+                "to read_deployment"
+            )
         self.runtime = runtime
         self.image_policy = ImagePolicy(is_local=True, entries_win=True)
         if runtime is not None:
@@ -172,9 +182,8 @@ class OperatorTest:
         """Decide which objects are applied before the operator starts, and which in test steps."""
         if self.runtime and self.deployment:
             installed = [unscheduled(obj, self.deployment.pod) for obj in installed]
-        setup_objects = _read_argument(
-            "setup", partial(render, namespace=self.namespace, installed=installed), setup
-        )
+        render_here = partial(render, namespace=self.namespace, kubernetes=self.kubernetes)
+        setup_objects = _read_argument("setup", partial(render_here, installed=installed), setup)
         # Webhooks come last, as they reject requests until the operator runs.
         webhooks = [obj for obj in installed if obj["kind"].endswith("WebhookConfiguration")]
         objects = [*(obj for obj in installed if obj not in webhooks), *setup_objects, *webhooks]

@@ -299,6 +299,7 @@ class OperatorRun(ClusterRun[OperatorRecord]):
             test.masters,
             test.nodes,
             images=test.images,
+            kubernetes_version=str(test.kubernetes),
             timings=evolve(timings, paced_controllers=True),
             ready_timeout_s=START_S * operator.pace,
             **options,

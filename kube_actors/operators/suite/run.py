@@ -11,7 +11,7 @@ import anyio
 from attrs import Factory, evolve, frozen
 
 from kube_actors.actor.loop import HelperWatch, short_collections, watch_helper
-from kube_actors.api import Object
+from kube_actors.api import DEFAULT_RELEASE, Object, Release
 from kube_actors.campaign import captured_logs
 from kube_actors.campaign.redaction import current_redactor
 from kube_actors.campaign.suite import TestCase, TestProcess
@@ -35,16 +35,19 @@ from kube_actors.operators.suite.tap import Tap
 class Clusters:
     """The clusters that a test gets: the cluster in ``$KUBECONFIG``, and those of ``kind``.
 
-    envtest's control planes have no nodes, and get none of this but the skipped time.
+    envtest's control planes have no nodes, and get none of this but the skipped time and the
+    version.
 
     Attributes:
         setup: The objects that are applied to each cluster before the test can use the cluster.
+        release: The version of Kubernetes, if the user has chosen one.
     """
 
     nodes: Sequence[NodeSpec]
     images: Mapping[str, Image] = Factory(dict)
     setup: Sequence[Object] = ()
     skips_idle: bool = True
+    release: Release | None = None
 
 
 class _StandIns:
@@ -107,6 +110,7 @@ async def _run(
         helpers.interrupt(tasks)
         process = TestProcess(test, kubeconfig.parent, hiding.prefix)
         tap = Tap(plan, process, tasks)
+        release = clusters.release or DEFAULT_RELEASE
 
         @asynccontextmanager
         async def running(arguments: dict[str, Any]) -> AsyncIterator[Cluster]:
@@ -116,6 +120,7 @@ async def _run(
                 "images": clusters.images,
                 "listen": "127.0.0.1:0",
                 "pod_network": "auto",
+                "kubernetes_version": str(release),
                 "timings": Timings(paced_controllers=True),
             }
             async with Cluster(**defaults | arguments) as cluster:
@@ -125,7 +130,8 @@ async def _run(
                 tap.attach(cluster)
                 yield cluster
 
-        envtest, kind = Envtest(on_start=tap.attach), Kind(running, clusters.nodes)
+        envtest = Envtest(on_start=tap.attach, release=release)
+        kind = Kind(running, clusters.nodes, clusters.release)
         stand_ins = _StandIns(envtest, kind, test.variables)
         environment = await stack.enter_async_context(
             serving(stand_ins, kubeconfig, notes.append, hiding)

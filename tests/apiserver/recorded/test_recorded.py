@@ -14,6 +14,7 @@ import httpx
 import orjson
 import pytest
 
+from kube_actors.api import Release
 from kube_actors.apiserver import StaticToken, create_app
 from tests.apiserver.custom.kinds import site
 from tests.apiserver.memory_store import MemoryStore
@@ -46,7 +47,7 @@ def known_differences() -> dict[str, str]:
 @pytest.mark.parametrize("name", OBJECTS)
 async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name: str) -> None:
     asked, known = recorded(name), known_differences()
-    async with world(store=MemoryStore()) as w:
+    async with world(store=MemoryStore(), release=Release("1.36")) as w:
         found = await answers(w.ask, OBJECTS[name], [question for question, _ in asked])
     for (question, wanted), got in zip(asked, found, strict=True):
         text = spelled(name, question)
@@ -61,6 +62,7 @@ async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name
 async def asker(**options: Any) -> AsyncIterator[httpx.AsyncClient]:
     """Give an administrator's client at the HTTP door of a server that can serve custom kinds."""
     tokens = {"t": StaticToken("admin", ("system:masters",))}
+    options.setdefault("release", Release("1.36"))
     async with site(store=MemoryStore(), static_tokens=tokens, **options) as w:
         headers = HEADERS | {"authorization": "Bearer t"}
         async with DirectClient(create_app(w.server), headers) as client:

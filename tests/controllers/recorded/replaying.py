@@ -20,6 +20,7 @@ async def replay_cluster(nodes: int, controllers: Sequence[str] = ()) -> AsyncIt
             nodes,
             runtime="simulated",
             dns=False,
+            kubernetes_version="1.36",
             listen=None,
             seed=1,
             clock=Clock(1.8e9),

@@ -46,7 +46,14 @@ def known_differences(story: str) -> list[str]:
 @pytest.mark.parametrize("story", STORIES)
 async def test_a_story_ends_as_it_did_in_kubernetes(story: str) -> None:
     async with Cluster(
-        1, 2, runtime="simulated", dns=False, listen=None, seed=1, clock=Clock(1.8e9)
+        1,
+        2,
+        runtime="simulated",
+        dns=False,
+        listen=None,
+        seed=1,
+        clock=Clock(1.8e9),
+        kubernetes_version="1.36",
     ) as cluster:
         await tell(cluster, story)
         ours = await facts(cluster.client)

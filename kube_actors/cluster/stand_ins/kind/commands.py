@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import anyio
 
-from kube_actors.api import SUPPORTED_VERSIONS, StatusError, release_of
+from kube_actors.api import SUPPORTED_VERSIONS, Release, StatusError, release_of
 from kube_actors.api.manifest import dump_yaml
 from kube_actors.cluster.addresses import NoFreeBlock
 from kube_actors.cluster.cluster import Cluster
@@ -82,10 +82,11 @@ class _Call:
             raise Refused(f"--config: {error}") from None
 
 
-def _version_of_images(images: Iterable[str | None]) -> dict[str, str]:
+def _version_of_images(images: Iterable[str | None], chosen: Release | None) -> dict[str, str]:
     """Return the argument of ``Cluster`` for the version in the node images' tags, if any.
 
-    Raises Refused for a tag that names no supported version, and for different versions.
+    Raises Refused for a tag that names no supported version, or another than the ``chosen``
+    one or another image.
     """
     versions = set()
     for image in filter(None, images):
@@ -93,7 +94,10 @@ def _version_of_images(images: Iterable[str | None]) -> dict[str, str]:
         try:
             if not tag:
                 raise ValueError(f"its tag must name a Kubernetes version, {SUPPORTED_VERSIONS}")
-            versions.add(str(release_of(tag[1])))
+            release = release_of(tag[1])
+            if chosen and chosen.minor != release.minor:
+                raise ValueError(f"--kubernetes-version is {chosen.minor}: omit one of them")
+            versions.add(str(release))
         except ValueError as error:
             raise Refused(f"the node image {image} cannot be used: {error}") from None
     if len(versions) > 1:
@@ -103,10 +107,15 @@ def _version_of_images(images: Iterable[str | None]) -> dict[str, str]:
 
 
 class Kind:
-    """The ``kind`` command. A cluster has ``nodes``, unless its configuration lists others."""
+    """The ``kind`` command. A cluster has ``nodes``, unless its configuration lists others.
 
-    def __init__(self, start: StartCluster, nodes: Sequence[NodeSpec]) -> None:
-        self._start, self._nodes = start, nodes
+    ``release`` is the version that the user has chosen, which a node image may not contradict.
+    """
+
+    def __init__(
+        self, start: StartCluster, nodes: Sequence[NodeSpec], release: Release | None = None
+    ) -> None:
+        self._start, self._nodes, self._release = start, nodes, release
         self._entries: dict[str, _Entry] = {}
         self.unused = (
             "the command created no cluster of kube_actors. It must run `kind create cluster` with "
@@ -200,7 +209,8 @@ class Kind:
         if not re.fullmatch(r"[a-z0-9.-]+", name):
             raise Failed(f"{name!r} is not a valid cluster name: use only a-z, 0-9, '.' and '-'")
         image = call.flags.get("image")  # As in kind, it replaces the nodes' own images.
-        version = _version_of_images([image] if image else (node.image for node in config.nodes))
+        images = [image] if image else [node.image for node in config.nodes]
+        version = _version_of_images(images, self._release)
         if name in self._entries:
             raise Failed(f'node(s) already exist for a cluster with the name "{name}"')
         entry = self._entries[name] = _Entry(version)
