@@ -79,11 +79,12 @@ def _additions(custom: tuple[Kind, ...], others: tuple[bytes, ...]) -> Mapping[s
     parts = {"paths": _paths(custom), "definitions": definitions}
     _, known = _builtin()
     for other in map(orjson.loads, others):
-        for part, ours in parts.items():
-            for name in other[part]:
-                if name not in known:
-                    ours.setdefault(name, other[part][name])
-    return {part: orjson.dumps(ours) for part, ours in parts.items()}
+        parts = {part: other[part] | ours for part, ours in parts.items()}
+    # Some built-in kinds have a definition too, and Kubernetes' reader refuses a repeated key.
+    return {
+        part: orjson.dumps({name: each for name, each in added.items() if name not in known})
+        for part, added in parts.items()
+    }
 
 
 def builtin_pieces() -> Iterator[Document]:

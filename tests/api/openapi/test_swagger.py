@@ -130,3 +130,15 @@ def test_the_metadata_of_a_custom_kind_and_of_its_list_is_described() -> None:
         metadata = found[f"com.example.v1.{name}"]["properties"]["metadata"]
         assert metadata["description"].startswith(text)
         assert metadata["$ref"].startswith("#/definitions/")
+
+
+def test_no_object_in_the_document_has_a_key_twice() -> None:
+    def distinct(pairs):
+        assert len(dict(pairs)) == len(pairs)
+        return dict(pairs)
+
+    kinds = BUILTIN.with_kind(WIDGET)
+    same = swagger(kinds)
+    other = b'{"paths": {"/apis/other/": {}}, "definitions": {}}'
+    found = json.loads(swagger(kinds, (same, other, other)), object_pairs_hook=distinct)
+    assert found["paths"].keys() - json.loads(same)["paths"].keys() == {"/apis/other/"}
