@@ -315,3 +315,19 @@ async def test_a_resource_version_that_is_none_is_no_hindrance(version: str) -> 
         body = {"metadata": {"name": "a", "resourceVersion": version}}
         made = await w.ok("POST", MAPS, body)
         assert made["metadata"]["resourceVersion"] != version
+
+
+@pytest.mark.anyio
+async def test_labels_that_repeat_the_name_have_the_generated_name() -> None:
+    label, metadata = "kubernetes.io/metadata.name", {"generateName": "a-"}
+    async with world() as w:
+        for labels in ({}, {label: "other"}):
+            body = {"metadata": {**metadata, "labels": labels}}
+            made = (await w.ok("POST", "/api/v1/namespaces", body))["metadata"]
+            assert made["labels"] == {label: made["name"]}
+        template = {"spec": {**pod("a")["spec"], "restartPolicy": "Never"}}
+        body = {"metadata": metadata, "spec": {"template": template}}
+        job = await w.ok("POST", "/apis/batch/v1/namespaces/default/jobs", body)
+        labels = job["spec"]["template"]["metadata"]["labels"]
+        assert labels["job-name"] == labels["batch.kubernetes.io/job-name"]
+        assert labels["job-name"] == job["metadata"]["name"]

@@ -115,7 +115,12 @@ def _keeps_status(kind: Kind) -> bool:
     return kind.group == "" and kind.kind == "Node"
 
 
-def _namespace_finalizer(obj: Object) -> Object:
+def _fresh_namespace(obj: Object) -> Object:
+    # The defaults were applied before `generateName` gave the name that this label repeats.
+    metadata = obj["metadata"]
+    if name := metadata.get("name"):
+        labels = {**(metadata.get("labels") or {}), "kubernetes.io/metadata.name": name}
+        obj = {**obj, "metadata": {**metadata, "labels": labels}}
     spec = obj.get("spec") or {}
     finalizers = spec.get("finalizers") or []
     if "kubernetes" in finalizers:
@@ -198,7 +203,7 @@ _CREATE: dict[tuple[str, str], Callable[[Object], Object]] = {
     ("apps", "DaemonSet"): _template_generation,
     ("apiextensions.k8s.io", "CustomResourceDefinition"): _stored_versions,
     ("apiregistration.k8s.io", "APIService"): _available_if_local,
-    ("", "Namespace"): _namespace_finalizer,
+    ("", "Namespace"): _fresh_namespace,
     ("", "Pod"): strategy_pods.fresh,
     ("batch", "Job"): _job_selector,
 }
