@@ -143,7 +143,8 @@ async def _opened(
     clock, network = plan.clock or HostClock(), plan.network or MemoryNetwork(plan.seed)
     api_at = (host, port) if listener is None else advertised_address(listener)
     async with open_pod_network(plan.config, plan.seed, api_at) as wiring:
-        keys = _keys(plan, (host, wiring.plan.api_address), clock)
+        # Pods connect to the Service's address, and to the advertised one that `jwks_uri` names.
+        keys = _keys(plan, (host, wiring.plan.api_address, wiring.api[0]), clock)
         async with (
             ActorSystem(network, clock, plan.seed) as system,
             Supervisor(system, name="cluster", intensity=RESTARTS_MAX) as root,

@@ -4,6 +4,7 @@ import subprocess
 import sys
 from functools import partial
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -31,6 +32,15 @@ def test_pods_reach_each_other_nodes_and_the_api_until_a_link_is_cut(site: Site)
     site.comes(partial(fetch, far), "web-3")
     site.cluster.faults.loss("node/node-3", 0.3)
     site.comes(lambda: "-" in fetch(far), True)
+
+
+def test_the_serving_certificate_is_valid_for_the_address_of_jwks_uri(site: Site) -> None:
+    with site.https() as client:
+        uri = client.get("/.well-known/openid-configuration").json()["jwks_uri"]
+        # The address is reachable only from pods, so verify the certificate against it here.
+        name = {"sni_hostname": urlsplit(uri).hostname}
+    with site.https() as client:
+        assert client.get(urlsplit(uri).path, extensions=name).json()["keys"]
 
 
 def test_a_service_follows_its_pods_and_refuses_without_any(site: Site) -> None:
