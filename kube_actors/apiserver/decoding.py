@@ -5,15 +5,14 @@ reports them, Ignore drops them silently. Wrong types are always rejected. Nothi
 """
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from kube_actors.api import BUILTIN, Cause, Kind, Object, errors
-from kube_actors.api.manifest import Decoded, decode_json_body, decode_yaml
+from kube_actors.api.manifest import Decoded, decode_json_body, decode_yaml, field_errors
 from kube_actors.api.schema import (
     Structure,
     decoding_error,
-    field_warnings,
     strict_error,
     validate_definition,
     validate_structure,
@@ -78,13 +77,16 @@ def field_validation(request: Request) -> str:
     return given
 
 
+def finds_duplicates(request: Request) -> bool:
+    """Check whether the request asks for a search for duplicate fields, which is a second parse."""
+    return request.query.get("fieldValidation") in ("Warn", "Strict")
+
+
 def decode_body(request: Request) -> Decoded:
     """Decode the request body by its media type; raises ``StatusError`` 400 or 415."""
     kind = media_type(request.content_type) or JSON
     if kind == JSON:
-        # Finding duplicate fields costs a second parse, so it is done only on request.
-        wanted = request.query.get("fieldValidation") in ("Warn", "Strict")
-        return decode_json_body(request.body, find_duplicates=wanted)
+        return decode_json_body(request.body, find_duplicates=finds_duplicates(request))
     if kind in _YAML_TYPES:
         return decode_yaml(request.body)
     if kind == protobuf.MEDIA_TYPE:
@@ -106,7 +108,49 @@ def decode_object(request: Request, kind: Kind, warnings: list[str]) -> Object:
     """
     decoded = decode_body(request)
     obj = typed(decoded.value, kind)
-    return structured(obj, kind, field_validation(request), warnings, decoded.duplicates)
+    validation = field_validation(request)
+    found = _well_typed(obj, kind, validation)
+    _validate_fields(request, decoded, kind, found.unknown, warnings)
+    return _completed(found.obj, warnings)
+
+
+def _validate_fields(
+    request: Request, decoded: Decoded, kind: Kind, unknown: list[str], warnings: list[str]
+) -> None:
+    """Report a body's unknown and duplicate fields in the order of kube-apiserver's decoders."""
+    if not (unknown or decoded.duplicates or decoded.yaml_errors):
+        return
+    validation = field_validation(request)
+    if kind.custom is None and media_type(request.content_type) not in _YAML_TYPES:
+        texts = field_errors(request.body, unknown, decoded.duplicates)
+    else:
+        texts = field_errors(request.body, (), decoded.duplicates) + _unknown_fields(kind, unknown)
+    if decoded.yaml_errors:
+        is_strict = validation == "Strict"
+        texts[:0] = [yaml_error(decoded)] if is_strict else decoded.yaml_errors
+    _report(kind, validation, texts, warnings)
+
+
+def yaml_error(decoded: Decoded) -> str:
+    """Return the one error into which Go's YAML parser joins those about duplicate keys."""
+    return "\n  ".join(("yaml: unmarshal errors:", *decoded.yaml_errors))
+
+
+def _unknown_fields(kind: Kind, paths: list[str]) -> list[str]:
+    """Describe unknown fields that Kubernetes finds in a map, where they have lost their order.
+
+    It sorts them, and checks a custom resource's metadata before the rest.
+    """
+    first = "metadata." if kind.custom else ""
+    paths = sorted(paths, key=lambda path: (not path.startswith(first), path))
+    return [f'unknown field "{path}"' for path in paths]
+
+
+def _report(kind: Kind, validation: str, texts: list[str], warnings: list[str]) -> None:
+    if texts and validation == "Strict":
+        raise strict_error(kind, texts)
+    if validation == "Warn":
+        warnings.extend(texts)
 
 
 def decode_part(request: Request, kind: Kind, warnings: list[str]) -> Object:
@@ -115,11 +159,8 @@ def decode_part(request: Request, kind: Kind, warnings: list[str]) -> Object:
     Unknown fields are handled according to ``fieldValidation``. Raises ``StatusError`` like
     ``decode_definition``: 400, 413 or 415.
     """
-    found = _small(request, kind.schema, validation := field_validation(request))
-    if validation == "Strict" and (error := strict_error(kind, found.unknown, ())):
-        raise error
-    if validation == "Warn":
-        warnings.extend(field_warnings(found.unknown, ()))
+    decoded, found = _small(request, kind.schema, field_validation(request))
+    _validate_fields(request, decoded, kind, found.unknown, warnings)
     return {**found.obj, "metadata": found.obj.get("metadata") or {}}
 
 
@@ -129,15 +170,15 @@ def decode_definition(request: Request, definition: str) -> Object:
     An empty body gives an empty object, and a large one is rejected. Raises ``StatusError`` 400,
     413 or 415.
     """
-    obj: Object = _small(request, definition, "Ignore").obj
-    return obj
+    _, found = _small(request, definition, "Ignore")
+    return found.obj
 
 
-def _small(request: Request, definition: str, validation: str) -> Structure:
+def _small(request: Request, definition: str, validation: str) -> tuple[Decoded, Structure]:
     name = definition.rpartition(".")[2]
     check_small(request, name)
-    value = decode_body(request).value if request.body.strip() else None
-    value = {} if value is None else value
+    decoded = decode_body(request) if request.body.strip() else Decoded(None)
+    value = {} if decoded.value is None else decoded.value
     kind = value.get("kind") if isinstance(value, dict) else None
     found = validate_definition(definition, value, strict=validation)
     if found.errors or not isinstance(found.obj, dict):
@@ -148,7 +189,7 @@ def _small(request: Request, definition: str, validation: str) -> Structure:
             f'{kind} in version "v1" cannot be handled as a {name}: '
             f"the object provided is a {kind}, not a {name}"
         )
-    return found
+    return decoded, found
 
 
 def structured(
@@ -156,25 +197,31 @@ def structured(
     kind: Kind,
     validation: str,
     warnings: list[str],
-    duplicates: tuple[str, ...] = (),
+    patch_errors: Sequence[str] = (),
 ) -> Object:
     """Return the object checked against its schema, with unknown fields pruned and defaults set.
 
-    ``validation`` is the request's ``fieldValidation``. Raises ``StatusError`` 400.
+    ``validation`` is the request's ``fieldValidation``, which also applies to ``patch_errors``:
+    the duplicate fields of the patch that made the object. Raises ``StatusError`` 400.
     """
-    found: Structure = validate_structure(kind, obj, strict=validation)
-    error = decoding_error(kind, found)
-    if error is None and validation == "Strict":
-        error = strict_error(kind, found.unknown, duplicates)
-    if error is not None:
+    found = _well_typed(obj, kind, validation)
+    _report(kind, validation, [*patch_errors, *_unknown_fields(kind, found.unknown)], warnings)
+    return _completed(found.obj, warnings)
+
+
+def _well_typed(obj: Object, kind: Kind, validation: str) -> Structure:
+    found = validate_structure(kind, obj, strict=validation)
+    if (error := decoding_error(kind, found)) is not None:
         raise error
-    if validation == "Warn":
-        warnings.extend(field_warnings(found.unknown, duplicates))
-    if not isinstance(found.obj.get("metadata"), dict):
-        found.obj["metadata"] = {}
-    if len(owners := found.obj["metadata"].get("ownerReferences") or ()) > 1:
+    return found
+
+
+def _completed(obj: Object, warnings: list[str]) -> Object:
+    if not isinstance(obj.get("metadata"), dict):
+        obj["metadata"] = {}
+    if len(owners := obj["metadata"].get("ownerReferences") or ()) > 1:
         warnings.extend(_owned_twice(owners))
-    return found.obj
+    return obj
 
 
 def _owned_twice(owners: Iterable[Object]) -> list[str]:

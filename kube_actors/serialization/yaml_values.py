@@ -47,12 +47,14 @@ class TooManyValues(InputError):
 class YamlDocument(NamedTuple):
     """One parsed YAML document, with the number of its first line.
 
-    ``duplicates`` maps the path of each repeated key to its line.
+    ``duplicates`` maps the path of each repeated key to its line. ``replacements`` has each
+    repetition as Go's parser reports it: the key, and the line on which its new value begins.
     """
 
     value: Any
     line: int
     duplicates: dict[str, int]
+    replacements: tuple[tuple[str, int], ...] = ()
 
 
 def _number(text: str) -> int | float | None:
@@ -198,13 +200,17 @@ class _Builder:
         self.values_left = values_max
         self._alias_values = self._alias_chars = self._line = 0
         self._duplicates: dict[str, int] = {}
+        self._replacements: list[tuple[str, int]] = []
+        self._repeated_key: str | None = None
         self._open: list[_Sequence | _Mapping] = []
         self._anchors: dict[str | None, Any] = {}
 
     def begin_document(self, event: "yaml.Event") -> None:
         self.document, self._duplicates, self._anchors = None, {}, {}
+        self._replacements = []
 
     def scalar(self, event: "yaml.ScalarEvent") -> None:
+        self._begin_value(event)
         value = event.value if self._as_typed and not event.tag else _scalar(event)
         if event.anchor:
             self._anchors[event.anchor] = value
@@ -214,6 +220,7 @@ class _Builder:
             self.document = YamlDocument(value, _line(event), {})
 
     def begin(self, event: "yaml.CollectionStartEvent", kind: type[_Sequence | _Mapping]) -> None:
+        self._begin_value(event)
         if len(self._open) >= DEPTH_MAX:
             raise _error_at(event, f"exceeded max depth of {DEPTH_MAX}")
         if not self._open:
@@ -229,9 +236,11 @@ class _Builder:
         if self._open:
             self._add(done.value, event)
         else:
-            self.document = YamlDocument(done.value, self._line, self._duplicates)
+            replacements = tuple(self._replacements)
+            self.document = YamlDocument(done.value, self._line, self._duplicates, replacements)
 
     def alias(self, event: "yaml.AliasEvent") -> None:
+        self._begin_value(event)
         if event.anchor not in self._anchors:
             # The name is left out, because it is often a password that begins with `*`.
             raise _error_at(event, "unknown anchor referenced; quote a value that begins with *")
@@ -259,12 +268,18 @@ class _Builder:
             return [self._copy(child, depth + 1, event) for child in value]
         return {key: self._copy(child, depth + 1, event) for key, child in value.items()}
 
+    def _begin_value(self, event: "yaml.Event") -> None:
+        if self._repeated_key is not None and len(self._replacements) < _DUPLICATES_MAX:
+            self._replacements.append((self._repeated_key, _line(event)))
+        self._repeated_key = None
+
     def _add(self, value: Any, event: "yaml.Event") -> None:
         if self._open[-1].add(value, event) and len(self._duplicates) < _DUPLICATES_MAX:
             path = "".join(each.step() for each in self._open).removeprefix(".")
             if len(path) > _PATH_CHARS_MAX:
                 path = path[:_PATH_CHARS_MAX] + "…"
             self._duplicates.setdefault(path, _line(event))
+            self._repeated_key = _key_text(value, event)[:_PATH_CHARS_MAX]
 
 
 class _Chunks:

@@ -26,6 +26,7 @@ from kube_actors.api.manifest.json_text import (
     Decoded,
     MalformedManifest,
     decode_json,
+    field_errors,
     malformed,
     nested_deeper,
 )
@@ -62,6 +63,7 @@ __all__ = [
     "valid_utf8",
     "decode_yaml",
     "dump_yaml",
+    "field_errors",
     "flatten_manifest",
     "load_configuration",
     "load_manifest",

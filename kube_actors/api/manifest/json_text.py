@@ -5,7 +5,8 @@ is an error, a warning or ignored. NaN and infinities are not valid JSON.
 """
 
 import json
-from collections.abc import Iterable, Iterator
+import re
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Any
 
@@ -38,14 +39,15 @@ def malformed(message: str, line: int = 0, column: int = 0) -> MalformedManifest
 
 @frozen
 class Decoded:
-    """A parsed JSON or YAML value, and the paths of the fields that occurred more than once.
+    """A parsed JSON or YAML value, and the fields that occurred more than once.
 
-    A path looks like ``spec.containers[0].name``. Paths longer than a thousand characters are
-    truncated.
+    For JSON, ``duplicates`` has their paths, such as ``spec.containers[0].name``, truncated after a
+    thousand characters. For YAML, ``yaml_errors`` has the messages of Go's parser about them.
     """
 
     value: Any
     duplicates: tuple[str, ...] = ()
+    yaml_errors: tuple[str, ...] = ()
 
 
 class _Object(dict[str, Any]):
@@ -120,6 +122,41 @@ def _duplicates(data: bytes) -> tuple[str, ...]:
         return ()
     root = json.loads(data, object_pairs_hook=_keep_pairs, parse_int=len, parse_float=len)
     return tuple(islice(_walk(root), STRICT_ERRORS_MAX))
+
+
+def field_errors(data: bytes, unknown: Sequence[str], duplicates: Sequence[str]) -> list[str]:
+    """Describe the unknown and duplicate fields of a JSON text, in the order in which they occur.
+
+    As Go's decoder skips the value of an unknown field, no duplicate at or below it is reported.
+    """
+    texts = {path: f'duplicate field "{path}"' for path in duplicates}
+    inside = tuple(path + separator for path in unknown for separator in ".[")
+    texts = {path: text for path, text in texts.items() if not path.startswith(inside)}
+    texts |= {path: f'unknown field "{path}"' for path in unknown}
+    if not duplicates or len(texts) == 1:
+        return list(texts.values())
+    parents = {path[: each.start()] for path in texts for each in re.finditer(r"[.\[]", path)}
+    strange, ordered = set(unknown), []
+
+    def visit(value: Any, path: str) -> None:
+        if isinstance(value, list):
+            for index, child in enumerate(value):
+                if (below := f"{path}[{index}]") in parents:
+                    visit(child, below)
+        elif isinstance(value, tuple):
+            seen = set()
+            for key, child in value:
+                below = f"{path}.{key}" if path else key
+                if below in texts and (key in seen or below in strange):
+                    ordered.append(texts.pop(below))
+                seen.add(key)
+                if below in parents:
+                    visit(child, below)
+
+    text = data.decode(errors="replace")
+    visit(json.loads(text, object_pairs_hook=tuple, parse_int=len, parse_float=len), "")
+    # What remains has a truncated path.
+    return [*ordered, *texts.values()][:STRICT_ERRORS_MAX]
 
 
 def nested_deeper(value: Any, depth_max: int = DEPTH_MAX) -> bool:

@@ -7,6 +7,7 @@ import re
 from contextlib import suppress
 from typing import Any
 
+import orjson
 import yaml
 
 from kube_actors.api.manifest.json_text import Decoded, MalformedManifest, decode_json, malformed
@@ -26,10 +27,16 @@ def decode_yaml(data: bytes | str) -> Decoded:
     if text.startswith(b"{") and not any(each.search(text) for each in _FRACTIONS):
         # Invalid JSON may still be valid YAML; if not, the YAML parser reports the error.
         with suppress(MalformedManifest):
-            return decode_json(text)
+            # Only the YAML parser knows the lines of duplicate keys.
+            if not (decoded := decode_json(text)).duplicates:
+                return decoded
     try:
         for document in load_yaml(text, NODES_MAX):
-            return Decoded(document.value, tuple(document.duplicates))
+            repeated = tuple(
+                f"line {line}: key {orjson.dumps(key).decode()} already set in map"
+                for key, line in document.replacements
+            )
+            return Decoded(document.value, yaml_errors=repeated)
     except TooManyValues:
         raise too_many_nodes() from None
     except InputError as error:

@@ -9,7 +9,6 @@ from kube_actors.api.schema.custom import prunes, undefaulted, without_defaults
 from kube_actors.api.schema.structure import (
     Structure,
     decoding_error,
-    field_warnings,
     strict_error,
     validate_definition,
     validate_structure,
@@ -19,7 +18,6 @@ __all__ = [
     "OBJECT_META",
     "Structure",
     "decoding_error",
-    "field_warnings",
     "prunes",
     "strict_error",
     "undefaulted",

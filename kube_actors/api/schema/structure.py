@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 
 from kube_actors.api import errors
 from kube_actors.api.data import definitions, zeros
-from kube_actors.api.errors import STRICT_ERRORS_MAX
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.schema.compiler import Compiler
 from kube_actors.api.schema.custom import compiled
@@ -81,21 +80,6 @@ def decoding_error(kind: Kind, found: Structure) -> errors.StatusError | None:
     return _unhandled(kind, found.errors[0]) if found.errors else None
 
 
-def field_warnings(unknown: Iterable[str], duplicates: Iterable[str] = ()) -> list[str]:
-    """Return the warnings about unknown and duplicate fields for ``fieldValidation=Warn``.
-
-    At most 100 are returned.
-    """
-    texts = [f'duplicate field "{path}"' for path in duplicates]
-    return (texts + [f'unknown field "{path}"' for path in unknown])[:STRICT_ERRORS_MAX]
-
-
-def strict_error(
-    kind: Kind, unknown: Iterable[str], duplicates: Iterable[str] = ()
-) -> errors.StatusError | None:
-    """Return the 400 error for unknown or duplicate fields under ``fieldValidation=Strict``.
-
-    The result is None if there are no such fields.
-    """
-    texts = field_warnings(unknown, duplicates)
-    return _unhandled(kind, "strict decoding error: " + ", ".join(texts)) if texts else None
+def strict_error(kind: Kind, texts: Iterable[str]) -> errors.StatusError:
+    """Return the 400 for ``texts`` on unknown or duplicate fields, under strict decoding."""
+    return _unhandled(kind, "strict decoding error: " + ", ".join(texts))

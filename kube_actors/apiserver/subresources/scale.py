@@ -112,7 +112,7 @@ async def patch_scale(call: Call) -> ApiServerResponse:
     kind = media_type(call.request.content_type)
     if kind == APPLY:
         return await _apply(call)
-    body = decode_patch(call.request.body)
+    body = decode_patch(call.request.body).value
     if kind == PATCH_TYPES[0]:
         return await _change(call, lambda scale: json_patch(scale, body))
     if kind == PATCH_TYPES[1]:

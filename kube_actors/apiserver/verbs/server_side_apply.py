@@ -10,7 +10,7 @@ from kube_actors.api.apply import Convert, Writer, applied, is_same
 from kube_actors.api.manifest import Decoded, MalformedManifest, decode_yaml
 from kube_actors.apiserver.apply_cache import digest
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.decoding import field_validation, structured
+from kube_actors.apiserver.decoding import field_validation, structured, yaml_error
 from kube_actors.apiserver.objects import check_versions, rules
 from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
@@ -97,11 +97,11 @@ def configuration(call: Call, kind: Kind) -> Object:
     wanted = decoded.value
     if not isinstance(wanted, dict):
         raise errors.bad_request("error decoding patch: an apply configuration must be an object")
-    if decoded.duplicates and validation != "Ignore":
-        twice = ", ".join(f'key "{path}" already set in map' for path in decoded.duplicates)
-        if validation == "Strict":
-            raise errors.bad_request(f"error strict decoding patch: {twice}")
-        call.warnings.append(twice)
+    if decoded.yaml_errors and validation == "Strict":
+        why = f"error converting YAML to JSON: {yaml_error(decoded)}"
+        raise errors.bad_request(f"error strict decoding patch: {why}")
+    if validation == "Warn":
+        call.warnings.extend(decoded.yaml_errors)
     given = (wanted.get("apiVersion"), wanted.get("kind"))
     if given != (kind.api_version, kind.kind):
         group, _, version = str(given[0] or "").rpartition("/")

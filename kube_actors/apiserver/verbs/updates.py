@@ -9,13 +9,25 @@ from typing import Any
 
 from kube_actors.api import Cause, Object, errors
 from kube_actors.api.apply import Convert, Writer, is_same, updated
-from kube_actors.api.manifest import MalformedManifest, decode_json_body, nested_deeper
+from kube_actors.api.manifest import (
+    Decoded,
+    MalformedManifest,
+    decode_json_body,
+    field_errors,
+    nested_deeper,
+)
 from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
 from kube_actors.api.strategy import apply_feature_gates
 from kube_actors.api.validation import warnings_on_write
 from kube_actors.apiserver.admission import restrict_signing, restrict_update
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.decoding import decode_object, field_validation, media_type, structured
+from kube_actors.apiserver.decoding import (
+    decode_object,
+    field_validation,
+    finds_duplicates,
+    media_type,
+    structured,
+)
 from kube_actors.apiserver.objects import (
     check_uid,
     check_version,
@@ -134,13 +146,13 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
 
 async def patch(call: Call) -> ApiServerResponse:
     """Handle a patch and respond with the patched object; raises ``StatusError``."""
-    apply = await call.aside(partial(patcher, call))
+    apply, patch_errors = await call.aside(partial(_patcher, call))
     await escalation.catch_up(call)
 
     async def decide(stored: Stored) -> PlannedWrite | None:
         def patched() -> tuple[Object, Object]:
             old = call.served(stored)
-            return old, _checked(call, apply(old), old)
+            return old, _checked(call, apply(old), old, patch_errors)
 
         await call.prepare(stored.value)
         old, given = await call.aside(patched, stored.value)
@@ -154,18 +166,21 @@ async def patch(call: Call) -> ApiServerResponse:
     return call.answer(stored)
 
 
-def patcher(call: Call) -> Callable[[Object], Object]:
-    """Return the function that applies the request's patch; raises ``StatusError`` 400."""
+def _patcher(call: Call) -> tuple[Callable[[Object], Object], list[str]]:
+    """Return the function that applies the request's patch, and the patch's duplicate fields.
+
+    Raises ``StatusError`` 400.
+    """
     kind, body = media_type(call.request.content_type), call.request.body
+    decoded = decode_patch(body, find_duplicates=finds_duplicates(call.request))
+    fields, texts = decoded.value, field_errors(body, (), decoded.duplicates)
     if kind == PATCH_TYPES[0]:
-        operations = decode_patch(body)
-        return lambda old: _shallow(json_patch(old, operations))
-    fields = decode_patch(body)
+        return lambda old: _shallow(json_patch(old, fields)), [f"json patch {t}" for t in texts]
     if kind == PATCH_TYPES[1]:
         if not isinstance(fields, dict):
             raise errors.bad_request("error decoding patch: a merge patch must be an object")
-        return lambda old: merge_patch(old, fields)
-    return lambda old: strategic_merge_patch(old, fields, call.kind)
+        return lambda old: merge_patch(old, fields), texts
+    return lambda old: strategic_merge_patch(old, fields, call.kind), texts
 
 
 def _shallow(patched: Any) -> Any:
@@ -178,22 +193,22 @@ def _shallow(patched: Any) -> Any:
     return patched
 
 
-def decode_patch(body: bytes) -> Any:
+def decode_patch(body: bytes, *, find_duplicates: bool = False) -> Decoded:
     """Parse the body of a JSON or merge patch; raises ``StatusError`` 400, or 413 if too large."""
     try:
-        return decode_json_body(body, find_duplicates=False).value
+        return decode_json_body(body, find_duplicates=find_duplicates)
     except MalformedManifest as error:
         raise errors.bad_request(f"error decoding patch: {error}") from None
 
 
-def _checked(call: Call, patched: Object, old: Object) -> Object:
+def _checked(call: Call, patched: Object, old: Object, patch_errors: list[str]) -> Object:
     if not isinstance(patched, dict):
         raise _unfit("the patch result is not an object")
     if (patched.get("apiVersion"), patched.get("kind")) != (old["apiVersion"], old["kind"]):
         raise _unfit("a patch may not change apiVersion or kind")
     validation = field_validation(call.request)
     try:
-        given = structured(patched, call.kind, validation, call.warnings)
+        given = structured(patched, call.kind, validation, call.warnings, patch_errors)
     except errors.StatusError as error:
         if error.code != 400:
             raise

@@ -155,5 +155,5 @@ def test_yaml_duplicates_are_found_in_linear_work() -> None:
     def keys(size: int) -> str:
         return "".join(f"a{number}: x\n" for number in range(size)) * 2
 
-    assert len(decode_yaml(keys(300)).duplicates) == STRICT_ERRORS_MAX
+    assert len(decode_yaml(keys(300)).yaml_errors) == STRICT_ERRORS_MAX
     assert grows_as_its_size(lambda size: lambda: decode_yaml(keys(size)), 200)

@@ -67,14 +67,14 @@ def test_yaml_keys_become_text() -> None:
     [
         ('{"a": 1.0, "b": [-2e1], "c": 0.5}', {"a": 1, "b": [-20], "c": 0.5}, ()),
         ('{"a": "web:1.0", "b": "yes", "<<": null}', {"a": "web:1.0", "b": "yes", "<<": None}, ()),
-        ('{"a": {"b": 1, "b": 2}}', {"a": {"b": 2}}, ("a.b",)),
+        ('{"a": {"b": 1, "b": 2}}', {"a": {"b": 2}}, ('line 1: key "b" already set in map',)),
         ("{a: yes, 'b': 017}", {"a": True, "b": 15}, ()),
         ('{"a": 1}\n---\n{"a": 2}', {"a": 1}, ()),
     ],
 )
 def test_json_means_the_same_as_yaml(text: str, value: Any, duplicates: tuple[str, ...]) -> None:
     decoded = decode_yaml(text)
-    assert (decoded.value, decoded.duplicates) == (value, duplicates)
+    assert (decoded.value, decoded.yaml_errors) == (value, duplicates)
     assert [type(each) for each in decoded.value.values()] == [type(v) for v in value.values()]
 
 
@@ -128,7 +128,6 @@ def test_duplicate_fields_are_found_with_their_paths() -> None:
     decoded = decode_json(text)
     assert decoded.value == {"spec": {"replicas": 2, "c": [{"n": 1}, {"n": 2}]}, "a": 2}
     assert decoded.duplicates == ("a", "spec.replicas", "spec.c[1].n")
-    assert decode_yaml("a: 1\nb:\n- c: 1\n  c: 2\n").duplicates == ("b[0].c",)
 
 
 @pytest.mark.parametrize("text", [b"{", b'{"a": NaN}', b"", b"{'a': 1}", b'{"a":1} x', b"\xff"])

@@ -8,7 +8,6 @@ import pytest
 from kube_actors.api import BUILTIN, Kind, Object
 from kube_actors.api.schema import (
     decoding_error,
-    field_warnings,
     strict_error,
     validate_definition,
     validate_structure,
@@ -60,15 +59,12 @@ def test_ignoring_prunes_without_listing() -> None:
 
 
 def test_strict_decoding_lists_what_is_unknown_or_duplicate() -> None:
-    error = strict_error(POD, ["spec.foo"], ["metadata.name"])
-    assert error is not None
+    error = strict_error(POD, ['duplicate field "metadata.name"', 'unknown field "spec.foo"'])
     assert error.code == 400
     assert error.message == (
         'Pod in version "v1" cannot be handled as a Pod: strict decoding error: '
         'duplicate field "metadata.name", unknown field "spec.foo"'
     )
-    assert strict_error(POD, []) is None
-    assert field_warnings(["spec.foo"]) == ['unknown field "spec.foo"']
 
 
 GO = "json: cannot unmarshal {} into Go struct field {} of type {}"
