@@ -19,9 +19,9 @@ from tests.support.programs import find_program
 
 
 @contextmanager
-def real_apiserver(directory: Path, *flags: str) -> Iterator[Path]:
+def real_apiserver(directory: Path, *flags: str, program: str | None = None) -> Iterator[Path]:
     """Yield an administrator's kubeconfig; skip the test if the program is not installed."""
-    program = find_program("kube-apiserver")
+    program = program or find_program("kube-apiserver")
     if program is None:
         pytest.skip("kube-apiserver is not installed (conda-forge: kubernetes-server)")
     key = ec.generate_private_key(ec.SECP256R1()).private_bytes(

@@ -79,17 +79,21 @@ def _changes(schema: Object, tree: Any, place: Place) -> Iterator[tuple[Place, A
                 yield from _changes(inner, tree.get(key), [*place, key])
 
 
-def _questions(valid: Object) -> Iterator[Question]:
+def changes_of(valid: Object) -> Iterator[tuple[Place, Any]]:
+    """Yield each change of one field that is tried on a valid object: its place and its value."""
     group, _, version = valid["apiVersion"].rpartition("/")
     schema = definitions()[f"io.k8s.api.{group.split('.')[0] or 'core'}.{version}.{valid['kind']}"]
-    yield "create", [], None
     for key, inner in schema["properties"].items():
-        if key in ("apiVersion", "kind") or (key == "status" and key not in valid):
-            continue
-        for place, value in _changes(inner, valid.get(key), [key]):
-            yield "status" if key == "status" else "create", place, value
-            if key not in ("status", "metadata") and value in (None, "other", 1, "2Gi"):
-                yield "update", place, value
+        if key not in ("apiVersion", "kind") and (key != "status" or key in valid):
+            yield from _changes(inner, valid.get(key), [key])
+
+
+def _questions(valid: Object) -> Iterator[Question]:
+    yield "create", [], None
+    for place, value in changes_of(valid):
+        yield "status" if place[0] == "status" else "create", place, value
+        if place[0] not in ("status", "metadata") and value in (None, "other", 1, "2Gi"):
+            yield "update", place, value
 
 
 async def _record(url: str, token: str) -> None:
