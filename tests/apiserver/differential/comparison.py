@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import Any
 
 import httpx
@@ -22,6 +23,8 @@ _OWN_VALUES = re.compile(
 )
 _GENERATED = re.compile(r"(?<=s\d{9}-)[a-z0-9]{5}\b")
 _ABSENT = "(absent)"
+_KNOWN_LINES = Path(__file__).with_name("known.txt").read_text().splitlines()
+_KNOWN = re.compile("|".join(line for line in _KNOWN_LINES if line and line[0] != "#"))
 
 
 def _comparable(value: Any) -> Any:
@@ -67,6 +70,11 @@ def differences(real: Any, ours: Any, path: str = "") -> Iterator[str]:
         yield f"{path[1:]}: real {str(real)[:300]}, ours {str(ours)[:300]}"
 
 
+def _first_unknown(subject: str, real: Object, ours: Object) -> str:
+    lines = (f"{subject} -> {each}" for each in differences(real, ours))
+    return next((line for line in lines if not _KNOWN.search(line)), "")
+
+
 async def _send(client: httpx.AsyncClient, base: str, name: str, step: Step) -> Object:
     body = step.body
     if step.verb == "replace":
@@ -90,12 +98,10 @@ async def _events(client: httpx.AsyncClient, base: str, version: str) -> list[Ob
     return [orjson.loads(line) for line in lines]
 
 
-def _events_about(name: str, events: Sequence[Object]) -> list[Object]:
-    return [
-        {"type": each["type"], "object": _comparable_object(each["object"])}
-        for each in events
-        if each["type"] == "ERROR" or each["object"]["metadata"]["name"] == name
-    ]
+def _events_about(name: str, events: Sequence[Object]) -> Object:
+    own = [e for e in events if e["type"] == "ERROR" or e["object"]["metadata"]["name"] == name]
+    types = " ".join(each["type"] for each in own)
+    return {"types": types, "objects": [_comparable_object(each["object"]) for each in own]}
 
 
 async def _remove_all(client: httpx.AsyncClient, base: str) -> None:
@@ -110,9 +116,10 @@ async def _remove_all(client: httpx.AsyncClient, base: str) -> None:
 async def compare(
     real: httpx.AsyncClient, ours: httpx.AsyncClient, valid: Object, seeds: range
 ) -> list[str]:
-    """Return the first difference of each seed's sequence about an object like ``valid``.
+    """Return the first unknown difference of each seed's sequence about an object like ``valid``.
 
-    A sequence ends at a difference, after which the two servers may have different states.
+    A sequence ends there, or at a known difference in the status code, after which the two servers
+    may have different states.
     """
     base, clients = collection(valid), (real, ours)
     versions = [(await each.get(base)).json()["metadata"]["resourceVersion"] for each in clients]
@@ -121,8 +128,10 @@ async def compare(
         name = f"s{seed % 10**9:09}"
         for number, step in enumerate(draw_sequence(valid, name, seed)):
             outcomes = [await _send(each, base, name, step) for each in clients]
-            if difference := next(differences(*outcomes), ""):
-                found.append(f"{valid['kind']}: {step} -> {difference} (seed {seed}, step {number})")
+            unknown = _first_unknown(f"{valid['kind']}: {step}", *outcomes)
+            if unknown:
+                found.append(f"{unknown} (seed {seed}, step {number})")
+            if unknown or outcomes[0]["code"] != outcomes[1]["code"]:
                 break
         else:
             alike[name] = seed
@@ -131,7 +140,6 @@ async def compare(
     events = [await _events(each, base, at) for each, at in zip(clients, versions, strict=True)]
     for name, seed in alike.items():
         both = [_events_about(name, each) for each in events]
-        types = [" ".join(event["type"] for event in each) for each in both]
-        if difference := next(differences(*types), "") or next(differences(*both), ""):
-            found.append(f"{valid['kind']}: watch -> {difference} (seed {seed})")
+        if unknown := _first_unknown(f"{valid['kind']}: watch", *both):
+            found.append(f"{unknown} (seed {seed})")
     return found

@@ -57,7 +57,7 @@ def _changes(schema: Object, tree: Any, place: Place) -> Iterator[tuple[Place, A
         return
     if values is not None:
         yield from ((place, value) for value in values if value != tree)
-    elif "items" in schema and tree is None:
+    elif "items" in schema and not tree:
         yield from ((place, [each]) for _, each in _changes(schema["items"], None, place))
     elif "items" in schema:
         yield place, [*tree, tree[0]]
