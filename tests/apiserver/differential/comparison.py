@@ -71,6 +71,8 @@ def differences(real: Any, ours: Any, path: str = "") -> Iterator[str]:
 
 
 def _first_unknown(subject: str, real: Object, ours: Object) -> str:
+    if real.get("code") != ours.get("code"):  # All else differs too.
+        real, ours = {"code": real["code"]}, {"code": ours["code"]}
     lines = (f"{subject} -> {each}" for each in differences(real, ours))
     return next((line for line in lines if not _KNOWN.search(line)), "")
 
@@ -82,14 +84,12 @@ async def _send(client: httpx.AsyncClient, base: str, name: str, step: Step) -> 
         if stored.is_error:
             return _outcome(stored)
         body = with_change(stored.json(), step.change)
-    response = await client.request(
-        step.method,
-        base + step.path,
-        content=b"" if body is None else orjson.dumps(body),
-        params=step.query,
-        headers={"content-type": step.media},
-    )
-    return _outcome(response)
+    content = b"" if body is None else orjson.dumps(body)
+    options = {"content": content, "params": step.query, "headers": {"content-type": step.media}}
+    try:
+        return _outcome(await client.request(step.method, base + step.path, **options))
+    except httpx.RemoteProtocolError:
+        return {"code": "panic"}
 
 
 async def _events(client: httpx.AsyncClient, base: str, version: str) -> list[Object]:
