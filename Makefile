@@ -14,7 +14,7 @@ PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 # Otherwise each pytest that a test starts compiles its plugins and test files again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo wheel lowest platforms test programs test-system system-pytest lint types layers docs reference transcripts bench-smoke bench soak check clean setup
+.PHONY: demo wheel lowest platforms test programs test-system system-pytest lint types layers docs reference transcripts bench-smoke bench soak conformance check clean setup
 
 $(STAMP): pyproject.toml .ci/constraints.txt kube_actors/__init__.py
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 14))' || \
@@ -65,6 +65,9 @@ ifdef MINUTES
 else
 	HYPOTHESIS_PROFILE=explore $(PYTEST) -m "soak or hypothesis" $(ARGS)
 endif
+
+conformance: programs
+	PATH=$$PATH:$(abspath $(VENV))/programs/bin $(BIN)/python -m tests.conformance $(ARGS)
 
 lint: $(STAMP)
 	$(BIN)/ruff check .

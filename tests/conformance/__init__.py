@@ -1,0 +1,1 @@
+"""Runs Kubernetes' own end-to-end suite against real pods: ``make conformance``."""
