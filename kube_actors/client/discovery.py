@@ -1,4 +1,4 @@
-"""API discovery client: finds the kinds that are not built in.
+"""API discovery client: finds the kinds that a server serves.
 
 Discovery runs only when a name is unknown. It takes one request with aggregated discovery
 (Kubernetes 1.30), and otherwise one per group version.
@@ -13,16 +13,21 @@ from kube_actors.client.errors import NoResponse
 Get = Callable[..., Awaitable[dict[str, Any]]]
 
 
-def kinds_of(listed: dict[str, Any], known: Kinds) -> Iterator[Kind]:
-    """Yield the kinds in an ``APIGroupDiscoveryList``, skipping those already in ``known``."""
+def _resources(listed: dict[str, Any]) -> Iterator[tuple[str, str, dict[str, Any]]]:
+    """Yield the group, version and entry of each resource in an ``APIGroupDiscoveryList``."""
     for group in listed.get("items") or ():
-        name = group["metadata"].get("name", "")
         for each in group.get("versions") or ():
             for resource in each.get("resources") or ():
-                # A resource that only has subresources has no kind.
-                has_kind = (resource.get("responseKind") or {}).get("kind")
-                if has_kind and not known.by_resource(name, each["version"], resource["resource"]):
-                    yield _kind(name, each["version"], resource)
+                yield group["metadata"].get("name", ""), each["version"], resource
+
+
+def kinds_of(listed: dict[str, Any], known: Kinds) -> Iterator[Kind]:
+    """Yield the kinds in an ``APIGroupDiscoveryList``, skipping those already in ``known``."""
+    for group, version, resource in _resources(listed):
+        # A resource that only has subresources has no kind.
+        has_kind = (resource.get("responseKind") or {}).get("kind")
+        if has_kind and not known.by_resource(group, version, resource["resource"]):
+            yield _kind(group, version, resource)
 
 
 def _kind(group: str, version: str, resource: dict[str, Any]) -> Kind:
@@ -77,14 +82,25 @@ async def discover(get: Get, known: Kinds) -> Kinds:
 
     ``get`` is a function that fetches an API path. The built-in kinds are copied from ``known``.
     """
-    builtin = Kinds(kind for kind in known.all() if kind.definition is None)
     listed = await get("/apis", accept=f"{discovery.AGGREGATED_MEDIA_TYPE},application/json")
     if "groups" in listed:
         listed = await _aggregate(get, listed["groups"] or [])
-    stale = (
+    stale = [
         f"{group['metadata'].get('name', '')}/{each['version']}"
         for group in listed.get("items") or ()
         for each in group.get("versions") or ()
         if each.get("freshness") == "Stale"
+    ]
+    # An older Kubernetes lacks some built-in kinds. ``/apis`` does not list the core group.
+    served = {(group, version, each["resource"]) for group, version, each in _resources(listed)}
+    builtin = Kinds(
+        kind
+        for kind in known.all()
+        if kind.definition is None
+        and (
+            not kind.group
+            or kind.api_version in stale
+            or (kind.group, kind.version, kind.plural) in served
+        )
     )
     return Kinds(builtin.with_kinds(kinds_of(listed, builtin)).all(), stale=stale)

@@ -268,6 +268,7 @@ def _scheduler_config(plan: MasterPlan) -> SchedulerConfig:
         election=times if held else None,
         lease=configured.lease,
         rate=plan.scheduler.rate,
+        has_taint_rules=any(kind.kind == "DeviceTaintRule" for kind in plan.api.kinds.all()),
         lazy_leases=plan.api.lazy_leases,
     )
 

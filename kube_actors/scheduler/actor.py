@@ -67,13 +67,14 @@ class SchedulerConfig:
     ``identity`` names it as the holder of the leader election Lease. If ``election`` is None, it
     assumes that it is the only scheduler. If ``lease`` is empty, the Lease is named after the first
     profile. Pods select a profile by name. ``rate`` limits its API requests and, separately, its
-    events.
+    events. ``has_taint_rules`` says whether the API serves DeviceTaintRules.
     """
 
     identity: str
     apiservers: tuple[Address, ...]
     profiles: tuple[Profile, ...] = (DEFAULT_PROFILE,)
     binders: int = 64
+    has_taint_rules: bool = attrs.field(default=False, kw_only=True)
     queue_times: QueueTimes = attrs.field(factory=QueueTimes)
     election: ElectionTimes | None = attrs.field(factory=ElectionTimes)
     extenders: tuple[Extender, ...] = ()
@@ -159,6 +160,7 @@ class _Scheduler:
             self._forget,
             self._volumes.claim_changed,
             config.extenders,
+            config.has_taint_rules,
         )
         self._devices = DeviceWriter(
             client, self._snapshot.devices, self._handlers.device_claim_changed

@@ -56,6 +56,7 @@ class EventHandlers:
         forget: Callable[[str], None],
         claim_changed: Callable[[str, str], None],
         extenders: Collection[Extender] = (),
+        has_taint_rules: bool = False,
     ) -> None:
         self._clock = clock
         self._profiles = profiles
@@ -95,6 +96,11 @@ class EventHandlers:
         slices.subscribe(self._on_devices)
         claims.subscribe(self._on_device_claim)
         self._devices: list[Informer[Any]] = [classes, slices, claims]
+        if has_taint_rules:
+            rules: Informer[Object] = Informer(client, "devicetaintrules", project=dict)
+            rules.subscribe(snapshot.devices.set_taint_rule)
+            rules.subscribe(self._on_devices)
+            self._devices.append(rules)
 
     async def start(self, tasks: TaskGroup) -> None:
         """Start the informers in ``tasks`` and wait until they have synced."""

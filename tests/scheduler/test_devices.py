@@ -197,3 +197,41 @@ async def test_pods_that_share_a_claim_meet_and_keep_it_until_the_last_is_gone()
             await cluster.client.delete("pods", name)
             await anyio.sleep(1)
         await cluster.wait_for("resourceclaim/ours", "delete", timeout_s=1)
+
+
+@pytest.mark.parametrize(
+    ("rule", "effect", "tolerations", "device"),
+    [
+        ({"deviceSelector": {"device": "d0"}}, "NoSchedule", [], "d1"),
+        ({"deviceSelector": {"driver": DRIVER, "pool": "n"}}, "NoExecute", [], None),
+        ({"deviceSelector": {}}, "NoSchedule", [{"key": "other", "operator": "Exists"}], None),
+        ({"deviceSelector": {}}, "NoSchedule", [{"key": "hot", "operator": "Exists"}], "d0"),
+        ({"deviceSelector": {}}, "None", [], "d0"),
+        ({"deviceSelector": {"pool": "other"}}, "NoSchedule", [], "d0"),
+        ({}, "NoSchedule", [], "d0"),
+    ],
+)
+def test_a_tainted_device_goes_only_to_a_request_that_tolerates_it(
+    rule, effect, tolerations, device
+):
+    inventory, taint = inventory_of(a_slice("n", 0, 0)), {"key": "hot", "effect": effect}
+    inventory.set_taint_rule(None, made("DeviceTaintRule", "a", taint=taint, **rule))
+    found = granted(inventory, asking(wish(tolerations=tolerations)))
+    assert found == (device and [f"r0={device}"])
+
+
+@pytest.mark.anyio
+async def test_a_pod_is_scheduled_when_the_taint_of_its_device_is_removed() -> None:
+    taint = {"key": "hot", "effect": "NoSchedule"}
+    async with small_cluster(1, *CLAIMS) as cluster:
+        await cluster.client.create(made("DeviceTaintRule", "a", taint=taint, deviceSelector={}))
+        await offer(
+            cluster, a_slice("node-1", 0), made("ResourceClaim", "c", devices=asking(wish()))
+        )
+        await cluster.client.create(
+            pod("a", resourceClaims=[{"name": "c", "resourceClaimName": "c"}])
+        )
+        await anyio.sleep(5)
+        assert "nodeName" not in (await cluster.client.get("pods", "a"))["spec"]
+        await cluster.client.delete("devicetaintrules", "a")
+        await cluster.wait_for("pod/a", "Ready", timeout_s=20)

@@ -1,4 +1,4 @@
-"""The Common Expression Language (CEL), as used by Kubernetes 1.36.
+"""The Common Expression Language (CEL), as used by Kubernetes 1.37.
 
 An ``Environment`` declares the variables and functions that expressions may use, and compiles
 expressions to closures. They are type-checked and their cost is estimated before they run, and the

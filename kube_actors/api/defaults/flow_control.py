@@ -1,6 +1,6 @@
 """API Priority and Fairness: the mandatory and suggested priority levels and FlowSchemas.
 
-Source: Kubernetes 1.36, API Priority and Fairness, "Defaults".
+Source: Kubernetes 1.37, API Priority and Fairness, "Defaults".
 """
 
 from collections.abc import Iterator

@@ -18,8 +18,8 @@ def _words(text: str) -> frozenset[str]:
 
 
 _INCOMPLETE: Final = _words("""
-    DRAConsumableCapacity DRADeviceBindingConditions DRAExtendedResource DRAPartitionableDevices
-    NodeDeclaredFeatures
+    DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource
+    DRAPartitionableDevices NodeDeclaredFeatures
 """)
 """Gates that a suite can switch off. One that switches them on needs more than is implemented."""
 _GRADUATED: Final = _words("""

@@ -112,7 +112,8 @@ class Search:
         self._baselines: dict[str, list[Run]] = {name: [] for name in self._tests}
         self._examined: set[judge.Symptom] = set()
         key = settings.command, settings.variables, settings.names, sorted(settings.faults)
-        self._progress = Progress(None if settings.point else settings.cache, key)
+        version = str(settings.clusters.release)
+        self._progress = Progress(None if settings.point else settings.cache, (*key, version))
         self._suspects = [each for each in self._progress.suspects if each[0] in self._tests]
         if settings.point:
             self._suspects = [(name, settings.point) for name in tally.tests]

@@ -125,7 +125,7 @@ class _Search:
             raise Unallocatable(
                 f"request {name}: device class {choice['deviceClassName']} does not exist"
             )
-        matching = self._devices
+        matching = self._inventory.tolerated(self._devices, choice)
         for selector in (*kind.get("selectors", ()), *choice.get("selectors", ())):
             matching = [each for each in matching if _selects(selector["cel"]["expression"], each)]
         return matching

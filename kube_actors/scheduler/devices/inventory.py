@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-from kube_actors.api import Object
+from kube_actors.api import Object, Taint, tolerations_of
 from kube_actors.scheduler.devices.records import Device, DeviceClaim, DeviceId, Slice
 
 Key = tuple[str, str]
@@ -20,6 +20,7 @@ class Inventory:
     def __init__(self) -> None:
         self.classes: dict[str, Object] = {}
         self.claims: dict[Key, DeviceClaim] = {}
+        self._taint_rules: dict[str, Object] = {}
         self.assumed: dict[Key, Object] = {}
         self.taken: Counter[DeviceId] = Counter()
         self._by_node: dict[str, list[Slice]] = {}
@@ -31,6 +32,23 @@ class Inventory:
             del self.classes[old["metadata"]["name"]]
         if new is not None:
             self.classes[new["metadata"]["name"]] = new["spec"]
+
+    def set_taint_rule(self, old: Object | None, new: Object | None) -> None:
+        """Add, update or remove a DeviceTaintRule."""
+        if old is not None:
+            del self._taint_rules[old["metadata"]["name"]]
+        if new is not None:
+            self._taint_rules[new["metadata"]["name"]] = new["spec"]
+
+    def tolerated(self, devices: list[Device], request: Object) -> list[Device]:
+        """Return the devices that have no taint which ``request`` does not tolerate."""
+        for rule in self._taint_rules.values():
+            taint = Taint(*(rule["taint"].get(key, "") for key in ("key", "value", "effect")))
+            is_tolerated = any(each.tolerates(taint) for each in tolerations_of(request))
+            # A rule without a selector selects no device, and an empty selector every device.
+            if taint.effect != "None" and not is_tolerated and "deviceSelector" in rule:
+                devices = [each for each in devices if not each.is_selected(rule["deviceSelector"])]
+        return devices
 
     def set_slice(self, old: Slice | None, new: Slice | None) -> None:
         """Add, update or remove a ResourceSlice."""

@@ -26,6 +26,11 @@ class Device:
     value: dict[str, Any] = field(repr=False)
     selector_results: dict[str, bool] = field(factory=dict, repr=False)
 
+    def is_selected(self, selector: Object) -> bool:
+        """Check whether a DeviceTaintRule's ``deviceSelector`` selects this device."""
+        parts = zip(("driver", "pool", "device"), self.id, strict=True)
+        return all(selector.get(key, own) == own for key, own in parts)
+
     def attribute(self, name: str) -> Any:
         """Return the attribute ``domain/name`` with its type (so 1 differs from true), or None."""
         domain, _, own = name.rpartition("/")

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+from kube_actors.api import DEFAULT_RELEASE, Release
 from kube_actors.apiserver import ApiServerConfig, StaticToken
 from kube_actors.cluster.stand_ins.apiserver_flags import read_apiserver_flags
 from kube_actors.cluster.stand_ins.server import Refused
@@ -30,11 +31,17 @@ def read(suite, line):
         ("--service-cluster-ip-range=172.30.0.1/16", "service_cidr", "172.30.0.0/16"),
         ("--service-node-port-range 20000-20100", "node_port_range", (20000, 20100)),
         ("--anonymous-auth=false", "anonymous", False),
-        ("", "feature_gates", set()),
+        ("", "feature_gates", DEFAULT_RELEASE.gates),
+        ("--emulated-version=kube=1.35", "release", Release("1.35")),
         (
-            "--feature-gates=MaxUnavailableStatefulSet=true,ImageVolume=true",
+            "--emulated-version=1.34 --feature-gates=MaxUnavailableStatefulSet=true",
             "feature_gates",
             {"MaxUnavailableStatefulSet"},
+        ),
+        (
+            "--feature-gates=MaxUnavailableStatefulSet=false,ImageVolume=true",
+            "feature_gates",
+            DEFAULT_RELEASE.gates - {"MaxUnavailableStatefulSet"},
         ),
         ("--event-ttl=2m", "event_ttl_s", 120),
         ("--enable-admission-plugins=PodNodeSelector", "admission_plugins", ("PodNodeSelector",)),
@@ -61,10 +68,10 @@ def test_an_honoured_flag_configures_the_api_server(suite, line, field, value):
         "-v 4",
         "--v=2 --profiling --etcd-prefix /other",
         "--advertise-address=127.0.0.1 --insecure-port=0 ",
-        "--runtime-config=batch/v1=true,api/all=true,batch/v2alpha1=false",
+        "--runtime-config=batch/v1=true,api/ga=true,batch/v2alpha1=false",
         "--runtime-config=api/beta=false,api/alpha=true",
-        "--feature-gates=WatchList=true,HPAScaleToZero=false,kube:NodeSwap=false",
-        "--feature-gates=ClusterTrustBundle=true --feature-gates=ClusterTrustBundle=false",
+        "--feature-gates=WatchList=true,GenericWorkload=false,kube:NodeSwap=false",
+        "--feature-gates=ClusterTrustBundle=false --feature-gates=ClusterTrustBundle=true",
     ],
 )
 def test_a_harmless_flag_changes_nothing(suite, line):
@@ -84,9 +91,17 @@ def test_a_harmless_flag_changes_nothing(suite, line):
     ],
 )
 def test_a_beta_kind_needs_its_gate_and_its_api_version(suite, gate, versions, served):
-    flags = read(suite, f"--feature-gates={gate}=true --runtime-config={versions}")
+    flags = read(
+        suite, f"--emulated-version=1.36 --feature-gates={gate}=true --runtime-config={versions}"
+    )
     beta = [kind.kind for kind in flags.settings["kinds"].all() if "beta" in kind.version]
     assert beta == served.split()
+
+
+def test_a_stable_kind_is_not_served_while_its_gate_is_off(suite):
+    kinds = read(suite, "--feature-gates=PodCertificateRequest=false").settings["kinds"]
+    missing = {*read(suite, "").settings["kinds"].all()} - {*kinds.all()}
+    assert [kind.kind for kind in missing] == ["PodCertificateRequest"]
 
 
 def test_the_audit_flags_open_a_log(suite):
@@ -109,10 +124,11 @@ def test_the_audit_flags_open_a_log(suite):
         ("--disable-admission-plugins=NodeRestriction", "NodeRestriction"),
         ("--feature-gates=NoSuchGate=true", "NoSuchGate"),
         ("--feature-gates=WatchList=false", "WatchList=false"),
-        ("--feature-gates=HPAScaleToZero=true", "HPAScaleToZero=true"),
+        ("--feature-gates=GenericWorkload=true", "GenericWorkload=true"),
+        ("--emulated-version=1.33", "--emulated-version: Kubernetes 1.33 is not supported"),
         ("--feature-gates=DRADeviceTaints=true", "DRADeviceTaints"),
         ("--feature-gates=NodeSwap", "NodeSwap"),
-        ("--feature-gates=ClusterTrustBundleProjection=true", "needs ClusterTrustBundle"),
+        ("--feature-gates=ClusterTrustBundle=false", "needs ClusterTrustBundle"),
         ("--runtime-config=api/all=false", "api/all"),
         ("--runtime-config=batch/v2alpha1", "batch/v2alpha1"),
         ("--runtime-config=batch/v1=false", "batch/v1"),

@@ -52,6 +52,7 @@ class Rounds:
     failure: Failure | None = None
     rivals: tuple[str, ...] = ()
     versions: tuple[str, ...] = ("v1beta1",)
+    scales_to_zero: bool = False
 
     def answer(self, question):
         if isinstance(question, Discover):
@@ -91,7 +92,7 @@ class Rounds:
         while True:
             when = (self.now_s, timestamp(self.now_s))
             round_ = Round(*when, self.failure, dict(answers), memory=self.memory)
-            effects = AUTOSCALER.decide(Scaling(obj, self.rivals), round_)
+            effects = AUTOSCALER.decide(Scaling(obj, self.rivals, self.scales_to_zero), round_)
             check_rights(AUTOSCALER, effects)
             asked = [one for one in effects if isinstance(one, Question) and one not in answers]
             if not asked:
@@ -251,3 +252,20 @@ def test_a_metric_that_fails_is_named_in_kubernetes_words(metric, said):
     effects = Rounds(versions=(), more={"/rps": []}).decide(autoscaler(metrics=[metric]))
     last = [one for one in effects if isinstance(one, Emit)][-1]
     assert last.message == f"invalid metrics (1 invalid out of 1), first error is: {said}"
+
+
+def test_a_workload_returns_from_zero_only_if_its_autoscaler_has_scaled_it_there():
+    queue = {"metric": {"name": "queue"}, "target": {"type": "AverageValue", "averageValue": "10"}}
+    metrics = [{"type": "External", "external": queue}]
+    obj = autoscaler(minReplicas=0, metrics=metrics)
+    obj["metadata"]["generation"] = 3
+    rounds = Rounds(more={"external.metrics": [{"value": "0"}]}, scales_to_zero=True)
+    while rounds.replicas and rounds.now_s < START_S + 400:
+        effects = rounds.decide(obj)
+    assert (rounds.replicas, conditions(effects)["ScaledToZero"]) == (0, ("True", "ScaledToZero"))
+    status = next(one.body["status"] for one in flattened(effects) if isinstance(one, Patch))
+    assert status["observedGeneration"] == 3
+    rounds.more = {"external.metrics": [{"value": "30"}]}
+    assert conditions(rounds.decide(obj))["ScalingActive"] == ("False", "ScalingDisabled")
+    effects = rounds.decide(obj | {"status": status})
+    assert (rounds.replicas, conditions(effects)["ScaledToZero"][0]) == (3, "False")

@@ -1,7 +1,9 @@
 """Volumes as containers see them; see docs/differences.md."""
 
+import json
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 import psutil
@@ -10,6 +12,7 @@ import pytest
 from kube_actors.api import StatusError
 from tests.apiserver.admission.test_trust_bundles import ROOT
 from tests.node.real.site import Site, box
+from tests.support.pod_certificates import SIGNER, issued
 
 pytestmark = pytest.mark.system
 
@@ -187,6 +190,23 @@ def test_trust_bundles_are_one_file_that_follows_them(site: Site) -> None:
     assert site.exec("p", "cat /v/ca /v/none").split() == ROOT.split()
     publish("b", ROOT + other, "now")
     site.comes(lambda: site.exec("p", "grep -c BEGIN /v/ca"), "2")
+
+
+def test_a_pod_starts_with_the_certificate_that_a_signer_has_issued(site: Site) -> None:
+    files = "credentialBundlePath: both, keyPath: key, certificateChainPath: chain"
+    source = f"{{podCertificate: {{signerName: {SIGNER}, keyType: RSA3072, {files}}}}}"
+    volumes = f"volumes: [{{name: v, projected: {{sources: [{source}]}}}}]"
+    site.pod(
+        "p", "cat /v/key /v/chain /v/both", "volumeMounts: [{name: v, mountPath: /v}]", volumes
+    )
+    site.comes(lambda: len(site.names("podcertificaterequests")), 1)
+    (request,) = site.cluster.items("podcertificaterequests", site.namespace)
+    status = issued(request["spec"], time.time())
+    name, patch = request["metadata"]["name"], json.dumps({"status": status})
+    site.patch("podcertificaterequests", name, patch[1:-1], subresource="status")
+    assert site.ended("p")["exitCode"] == 0
+    assert site.log("p").count("BEGIN PRIVATE KEY") == 2
+    assert site.log("p").count(" ".join(status["certificateChain"].split())) == 2
 
 
 COVERED = [

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from kube_actors.campaign.charts import render
+from kube_actors.operators import read_deployment
 from tests.support.programs import HELM
 
 TEMPLATE = """
@@ -63,3 +64,22 @@ def test_only_the_crds_of_an_enabled_subchart_count_as_installed(enabled, tmp_pa
         (tmp_path / name).write_text(text)
     objects = render(tmp_path, settings=[f"sub.enabled={enabled}"])
     assert objects[-1]["metadata"]["name"] == f"sees-{enabled}"
+
+
+CAPABILITIES = """
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: "{{ .Capabilities.KubeVersion.Version }}"}
+data: {has: "{{ .Capabilities.APIVersions.Has "resource.k8s.io/v1/DeviceTaintRule" }}"}
+"""
+
+
+@pytest.mark.system("helm")
+@pytest.mark.parametrize(("version", "has_kind"), [("v1.35.2", "false"), ("v1.37.0", "true")])
+def test_a_chart_sees_the_chosen_version_and_its_kinds(tmp_path, monkeypatch, version, has_kind):
+    monkeypatch.setenv("PATH", str(Path(HELM).parent), prepend=os.pathsep)
+    (tmp_path / "templates").mkdir()
+    (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")
+    (tmp_path / "templates" / "all.yaml").write_text(CAPABILITIES)
+    (found,) = read_deployment(tmp_path, kubernetes_version=version).objects[-1:]
+    assert (found["metadata"]["name"], found["data"]["has"]) == (version, has_kind)

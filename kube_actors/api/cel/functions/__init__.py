@@ -1,7 +1,7 @@
 """CEL function libraries: the standard functions and operators, and Kubernetes' extensions.
 
 A library is a table of signatures with their implementations and costs. ``STANDARD`` is available
-to every expression in Kubernetes 1.36 (``k8s.io/apiserver/pkg/cel/environment/base.go``).
+to a new expression in Kubernetes 1.37 (``k8s.io/apiserver/pkg/cel/environment/base.go``).
 """
 
 from kube_actors.api.cel.functions.conversions import CONVERSIONS

@@ -3,5 +3,5 @@
 ``table`` lists every control with the versions of the standards that include it; a control is a
 plain function of a pod's metadata and spec. ``evaluation`` evaluates a namespace's policy for one
 request, giving a denial, warnings and audit annotations. Controls and messages are those of
-``k8s.io/pod-security-admission`` for 1.36, which has no exemptions by default.
+``k8s.io/pod-security-admission`` for 1.37, which has no exemptions by default.
 """

@@ -34,6 +34,7 @@ _SYSCTLS_29 = (
     "net.ipv4.tcp_keepalive_probes",
 )
 _SYSCTLS_32 = (*_SYSCTLS_29, "net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem")
+_SYSCTLS_37 = (*_SYSCTLS_32, "net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat")
 Check = Callable[[Object, Object], Finding | None]
 
 
@@ -159,3 +160,4 @@ def _annotations(metadata: Object) -> dict[str, str]:
 selinux, selinux_31 = _selinux(_SELINUX), _selinux((*_SELINUX, "container_engine_t"))
 sysctls, sysctls_27 = _sysctls(_SYSCTLS), _sysctls(_SYSCTLS_27)
 sysctls_29, sysctls_32 = _sysctls(_SYSCTLS_29), _sysctls(_SYSCTLS_32)
+sysctls_37 = _sysctls(_SYSCTLS_37)

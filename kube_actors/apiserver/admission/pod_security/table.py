@@ -66,6 +66,7 @@ BASELINE = (
             27: profiles.sysctls_27,
             29: profiles.sysctls_29,
             32: profiles.sysctls_32,
+            37: profiles.sysctls_37,
         },
     ),
     Control("windowsHostProcess", {0: host.windows_processes}),

@@ -1,6 +1,6 @@
 """Default ClusterRoles for users, nodes and components, in the format of ``table.py``.
 
-They match Kubernetes 1.36 with its default feature gates. Source:
+They match Kubernetes 1.37 with its default feature gates. Source:
 plugin/pkg/auth/authorizer/rbac/bootstrappolicy/policy.go; the metrics reader role is from
 metrics-server.
 """
@@ -145,6 +145,7 @@ system:node
   create delete get patch update | storage.k8s.io | csinodes
   read             | node.k8s.io | runtimeclasses
   read             | certificates.k8s.io | clustertrustbundles
+  create read      | certificates.k8s.io | podcertificaterequests
   get              | resource.k8s.io | resourceclaims
   deletecollection | resource.k8s.io | resourceslices
   get              | core | serviceaccounts
@@ -209,6 +210,7 @@ system:kube-scheduler
   readupdate    | resource.k8s.io | resourceclaims/status
   update        | core | pods/finalizers
   read          | resource.k8s.io | resourceslices
+  read          | resource.k8s.io | devicetaintrules
   create delete | resource.k8s.io | resourceclaims
   patch update  | resource.k8s.io | resourceclaims/binding
 

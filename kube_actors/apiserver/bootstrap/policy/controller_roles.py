@@ -1,6 +1,6 @@
 """Default ClusterRoles of the controllers, named here without ``system:controller:``.
 
-Each is bound to the service account of the same name in kube-system. They match Kubernetes 1.36
+Each is bound to the service account of the same name in kube-system. They match Kubernetes 1.37
 with its default feature gates; see ``table.py`` for the format. Source:
 plugin/pkg/auth/authorizer/rbac/bootstrappolicy/controller_policy.go. The last role is our own:
 upstream's API server manages CRDs itself, as ``system:masters``.
@@ -104,6 +104,8 @@ device-taint-eviction-controller
   read         | resource.k8s.io | resourceslices
   read         | resource.k8s.io | deviceclasses
   events
+  read         | resource.k8s.io | devicetaintrules
+  patch update | resource.k8s.io | devicetaintrules/status
 
 generic-garbage-collector
   delete readupdate | * | *
@@ -199,6 +201,8 @@ service-cidrs-controller
 storage-version-migrator-controller
   list patch | * | *
   get        | apiextensions.k8s.io | customresourcedefinitions
+  patch      | apiextensions.k8s.io | customresourcedefinitions/status
+  update     | storagemigration.k8s.io | storageversionmigrations/status
 
 statefulset-controller
   list watch    | core | pods

@@ -165,6 +165,18 @@ async def test_a_node_image_of_another_kubernetes_release_is_refused(tmp_path, i
         assert not suite.has_started.is_set()
 
 
+async def test_the_tag_of_the_node_image_chooses_the_version(tmp_path):
+    config = f"{HEADER}nodes: [{{image: 'kindest/node:v1.35.1@sha256:0a'}}, {{role: worker, "
+    async with suite_in(tmp_path) as suite:
+        mixed = f"{config}image: 'kindest/node:v1.36.0'}}]".encode()
+        assert "v1.35.1 and v1.36.0" in await suite.kind(
+            "create cluster --config -", 1, stdin=mixed
+        )
+        await suite.kind("create cluster --config -", stdin=f"{config}}}]".encode())
+        await suite.kind("create cluster --name b --config - --image a:5000/b:v1.34.3", stdin=mixed)
+        assert [str(each.config.release) for each in suite.clusters] == ["v1.35.1", "v1.34.3"]
+
+
 @pytest.mark.parametrize("engine", ["docker", "podman"])
 async def test_a_projects_own_kind_cannot_list_or_create_nodes(tmp_path, monkeypatch, engine):
     (installed := tmp_path / "installed").mkdir()
