@@ -75,7 +75,13 @@ from kube_actors.api.kinds import (
 from kube_actors.api.names import decimal_of
 from kube_actors.api.node_labels import restricted_labels
 from kube_actors.api.quantities import MalformedQuantity, is_quantity, parse_quantity
-from kube_actors.api.releases import DEFAULT_RELEASE, SUPPORTED_VERSIONS, Release, release_of
+from kube_actors.api.releases import (
+    DEFAULT_RELEASE,
+    OLDEST_RELEASE,
+    SUPPORTED_VERSIONS,
+    Release,
+    release_of,
+)
 from kube_actors.api.resource_versions import RESTORE_STEP, restored_between
 from kube_actors.api.script_annotations import annotation_seconds
 from kube_actors.api.sharing import remembered, shared_condition, shared_labels

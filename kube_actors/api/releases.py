@@ -78,6 +78,7 @@ class Release:
 
 
 DEFAULT_RELEASE: Final = Release(_NEWEST)
+OLDEST_RELEASE: Final = Release(_OLDEST)
 
 
 def release_of(version: object) -> Release:

@@ -7,7 +7,7 @@ Discovery runs only when a name is unknown. It takes one request with aggregated
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
-from kube_actors.api import Kind, Kinds, StatusError, discovery
+from kube_actors.api import OLDEST_RELEASE, Kind, Kinds, StatusError, discovery
 from kube_actors.client.errors import NoResponse
 
 Get = Callable[..., Awaitable[dict[str, Any]]]
@@ -91,16 +91,12 @@ async def discover(get: Get, known: Kinds) -> Kinds:
         for each in group.get("versions") or ()
         if each.get("freshness") == "Stale"
     ]
-    # An older Kubernetes lacks some built-in kinds. ``/apis`` does not list the core group.
     served = {(group, version, each["resource"]) for group, version, each in _resources(listed)}
-    builtin = Kinds(
-        kind
-        for kind in known.all()
-        if kind.definition is None
-        and (
-            not kind.group
-            or kind.api_version in stale
-            or (kind.group, kind.version, kind.plural) in served
-        )
-    )
+
+    def is_served(kind: Kind) -> bool:
+        """Only the kinds that an older Kubernetes lacks need to be listed."""
+        name = kind.group, kind.version, kind.plural
+        return name in served or OLDEST_RELEASE.kinds.by_resource(*name) is not None
+
+    builtin = Kinds(kind for kind in known.all() if kind.definition is None and is_served(kind))
     return Kinds(builtin.with_kinds(kinds_of(listed, builtin)).all(), stale=stale)

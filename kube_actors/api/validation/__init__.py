@@ -8,7 +8,7 @@ from kube_actors.api.validation.access import access_review
 from kube_actors.api.validation.batch import own_labels
 from kube_actors.api.validation.certificates import anchors_of
 from kube_actors.api.validation.custom import at_path
-from kube_actors.api.validation.disabled_gates import validate_gates
+from kube_actors.api.validation.disabled_gates import with_gate_errors
 from kube_actors.api.validation.limits import is_extended, is_native
 from kube_actors.api.validation.metadata import SET_OPERATORS
 from kube_actors.api.validation.metadata import annotations as metadata_annotations
@@ -35,7 +35,7 @@ __all__ = [
     "metadata_labels",
     "own_labels",
     "validate_create",
-    "validate_gates",
+    "with_gate_errors",
     "validate_update",
     "warnings_on_write",
 ]

@@ -13,14 +13,14 @@ from kube_actors.api.validation.numbers import each_at, named, one_of, spec_of
 
 
 def _service_name(new: Tree, old: Tree | None) -> Causes:
-    name = new["metadata"].get("name", "")
-    if old is None and not names.dns1123_label(name):
-        yield from named(name, "metadata.name", names.dns1035_label)
+    if old is None:
+        yield from named(new["metadata"].get("name") or None, "metadata.name", names.dns1035_label)
 
 
 def _no_scaling_to_zero(new: Tree, old: Tree | None) -> Causes:
-    if spec_of(new).get("minReplicas") == 0 != spec_of(old or {}).get("minReplicas"):
-        yield Cause.invalid("spec.minReplicas", 0, "must be greater than or equal to 1")
+    least = spec_of(new).get("minReplicas", 1)
+    if least < 1 and spec_of(old or {}).get("minReplicas") != 0:
+        yield Cause.invalid("spec.minReplicas", least, "must be greater than or equal to 1")
 
 
 def _resources(spec: Tree, *lists: str) -> list[Tree]:
@@ -60,8 +60,13 @@ def _restart_actions(new: Tree, old: Tree | None) -> Causes:
                     yield from one_of(rule, "action", here, ("Restart",))
 
 
-_RULES: Final[dict[str, dict[str, Callable[[Tree, Tree | None], Causes]]]] = {
+_RulesByGate = dict[str, Callable[[Tree, Tree | None], Causes]]
+_STRICTER: Final[dict[str, _RulesByGate]] = {
     "horizontalpodautoscalers.autoscaling": {"HPAScaleToZero": _no_scaling_to_zero},
+    "services": {"RelaxedServiceNameValidation": _service_name},
+}
+"""By resource, the rules that replace the usual rule of a field."""
+_FURTHER: Final[dict[str, _RulesByGate]] = {
     "jobs.batch": {
         "MutablePodResourcesForSuspendedJobs": _job_resources,
         "MutableSchedulingDirectivesForSuspendedJobs": _started_job_template,
@@ -71,15 +76,18 @@ _RULES: Final[dict[str, dict[str, Callable[[Tree, Tree | None], Causes]]]] = {
         "InPlacePodVerticalScalingInitContainers": _init_container_resources,
         "RestartAllContainersOnContainerExits": _restart_actions,
     },
-    "services": {"RelaxedServiceNameValidation": _service_name},
 }
+"""By resource, the rules for an object that is otherwise valid."""
 
 
-def validate_gates(
-    kind: Kind, new: Object, old: Object | None, gates: Collection[str]
+def with_gate_errors(
+    causes: list[Cause], kind: Kind, new: Object, old: Object | None, gates: Collection[str]
 ) -> list[Cause]:
-    """Return the first errors of an otherwise valid object that needs a gate outside ``gates``."""
-    for gate, rule in _RULES.get(kind.group_resource, {}).items():
-        if gate not in gates and (causes := list(rule(new, old))):
-            return causes
-    return []
+    """Return an object's errors if only ``gates`` are on; ``causes`` are those with all gates."""
+    for gate, rule in _STRICTER.get(kind.group_resource, {}).items():
+        if gate not in gates and (found := list(rule(new, old))):
+            causes = [*found, *(each for each in causes if each.field != found[0].field)]
+    for gate, rule in _FURTHER.get(kind.group_resource, {}).items():
+        if gate not in gates and not causes:
+            causes = list(rule(new, old))
+    return causes

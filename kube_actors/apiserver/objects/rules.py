@@ -11,7 +11,7 @@ from kube_actors.api.strategy import (
     prepare_for_create,
     prepare_for_update,
 )
-from kube_actors.api.validation import validate_create, validate_gates, validate_update
+from kube_actors.api.validation import validate_create, validate_update, with_gate_errors
 
 _WITH_SPEC = frozenset(("", "ephemeralcontainers", "resize", "scale"))
 
@@ -47,7 +47,7 @@ def admitted(
     causes = validate_create(kind, obj)
     if causes and (filled := with_generated_fields(obj)) != obj:
         obj, causes = filled, validate_create(kind, filled)
-    if causes := causes or validate_gates(kind, obj, None, gates):
+    if causes := with_gate_errors(causes, kind, obj, None, gates):
         raise errors.invalid(kind, metadata.get("name", ""), causes)
     return obj
 
@@ -74,6 +74,6 @@ def updated(
         # An earlier release may have stored ``old`` in another form. Normalize both, so that this
         # does not count as a change to an immutable field.
         causes = validate_update(kind, normalized(kind, new), current, part, [])
-    if causes := causes or validate_gates(kind, new, old, gates):
+    if causes := with_gate_errors(causes, kind, new, old, gates):
         raise errors.invalid(kind, old["metadata"]["name"], causes)
     return new

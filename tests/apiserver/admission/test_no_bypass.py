@@ -6,7 +6,7 @@ from typing import Any
 import orjson
 import pytest
 
-from kube_actors.api import BUILTIN
+from kube_actors.api import BUILTIN, Release
 from tests.apiserver.admission.hooks import MAPS, patching, refusing, rule, saying, site
 from tests.apiserver.auth.test_tokens import ACCOUNTS, KEY
 from tests.apiserver.world import PODS, pod
@@ -35,10 +35,17 @@ WAYS: list[tuple[str, str, Any, str, str]] = [
 async def test_a_rule_for_the_resource_in_the_path_is_asked(
     method: str, path: str, body: Any, resource: str, kind: str
 ) -> None:
-    async with site(judge=refusing(code=418)) as h:
+    async with site({"release": Release("1.36")}, judge=refusing(code=418)) as h:
         await h.register("validating", "a", h.hook("judge", rules=[rule("*", "*", resource)]))
         assert (await h.w.ask(method, path, body)).status == 418
         assert h.request["kind"]["kind"] == kind
+
+
+async def test_since_1_37_no_webhook_is_asked_about_a_review() -> None:
+    method, path, body, resource, _ = WAYS[-1]
+    async with site(judge=refusing(code=418)) as h:
+        await h.register("validating", "a", h.hook("judge", rules=[rule("*", "*", resource)]))
+        assert (await h.w.ask(method, path, body)).status == 201
 
 
 async def test_a_path_goes_on_behind_no_subresource_but_proxy() -> None:
