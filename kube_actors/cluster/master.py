@@ -128,6 +128,7 @@ def api_config(config: ClusterConfig, wiring: PodNetwork, keys: ClusterKeys) -> 
     """Return the configuration shared by all API servers of a single-process cluster."""
     return ApiServerConfig(
         stores=(Address("store/1"),),
+        release=config.release,
         service_cidr=wiring.plan.services,
         relocates=True,
         pod_cidrs={
@@ -267,6 +268,7 @@ def _scheduler_config(plan: MasterPlan) -> SchedulerConfig:
         election=times if held else None,
         lease=configured.lease,
         rate=plan.scheduler.rate,
+        has_taint_rules=any(kind.kind == "DeviceTaintRule" for kind in plan.api.kinds.all()),
         lazy_leases=plan.api.lazy_leases,
     )
 
@@ -333,6 +335,7 @@ def _children(plan: MasterPlan, machine: Machine, load_balancer: ApiLoadBalancer
             node_grace_s=timings.node_grace_s,
             node_monitor_s=timings.node_monitor_s,
             kinds=plan.api.kinds,
+            feature_gates=plan.api.feature_gates,
             paced=timings.paced_controllers,
             dual_stack=plan.api.dual_stack,
             ipv6_alone=":" in plan.api.service_cidr,
