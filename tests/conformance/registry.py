@@ -25,7 +25,7 @@ def running_registry(directory):
         "version": "0.1",
         "storage": {"filesystem": {"rootdirectory": str(directory / "registry")}},
         "http": {"addr": ADDRESS},
-        "log": {"level": "fatal", "accesslog": {"disabled": True}},
+        "log": {"level": "error", "accesslog": {"disabled": True}},
     }
     (file := directory / "registry.json").write_text(json.dumps(settings))
     with subprocess.Popen(["docker-registry", "serve", file]) as process:
