@@ -49,7 +49,9 @@ def _init_container_resources(new: Tree, old: Tree | None) -> Causes:
 
 def _pod_resources(new: Tree, old: Tree | None) -> Causes:
     if old and new["spec"].get("resources") != old["spec"].get("resources"):
-        yield Cause.forbidden("spec", "pods with pod-level resources cannot be resized")
+        gate = "InPlacePodLevelResourcesVerticalScalingEnabled feature gate"
+        detail = f"resize of pods with pod-level resources is forbidden when {gate} is disabled"
+        yield Cause.forbidden("[]", detail)
 
 
 def _restart_actions(new: Tree, old: Tree | None) -> Causes:

@@ -23,7 +23,7 @@ from kube_actors.client import Client, Informer
 from kube_actors.node.volumes import KeyAndChain
 
 RETRY_S = 10.0
-_CURVES = {"ECDSAP256": ec.SECP256R1, "ECDSAP384": ec.SECP384R1, "ECDSAP521": ec.SECP521R1}
+_CURVES = {"ECDSAP256": ec.SECP256R1(), "ECDSAP384": ec.SECP384R1(), "ECDSAP521": ec.SECP521R1()}
 
 
 class CertificateUnavailable(Exception):
@@ -141,7 +141,7 @@ def _new_key(key_type: str) -> tuple[bytes, bytes]:
     """Return a new private key as PEM, and the empty PKCS#10 request that proves its possession."""
     key: ec.EllipticCurvePrivateKey | ed25519.Ed25519PrivateKey | rsa.RSAPrivateKey
     if key_type in _CURVES:
-        key = ec.generate_private_key(_CURVES[key_type]())
+        key = ec.generate_private_key(_CURVES[key_type])
     elif key_type == "ED25519":
         key = ed25519.Ed25519PrivateKey.generate()
     else:

@@ -51,6 +51,8 @@ async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name
         found = await answers(w.ask, OBJECTS[name], [question for question, _ in asked])
     for (question, wanted), got in zip(asked, found, strict=True):
         text = spelled(name, question)
+        if name == "csinode":  # Its status is new in the schemas of 1.37.
+            got[:] = [line for line in got if line != "+.status={}"]
         if text in known:
             assert got != wanted, f"no difference any more: {text}"
             assert got[0] == known[text], text

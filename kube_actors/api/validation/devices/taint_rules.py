@@ -14,7 +14,8 @@ def taint_rule(obj: Tree) -> Causes:
     """Validate a DeviceTaintRule (``ValidateDeviceTaintRule``)."""
     selector, path = obj["spec"].get("deviceSelector") or {}, "spec.deviceSelector"
     if "driver" in selector:
-        yield from driver_name(selector["driver"], f"{path}.driver")
+        faults = list(driver_name(selector["driver"], f"{path}.driver"))
+        yield from faults if selector["driver"] else faults[:1]
     if "pool" in selector:
         yield from pool_name(selector["pool"], f"{path}.pool")
     yield from named(selector.get("device"), f"{path}.device", names.dns1123_label)
