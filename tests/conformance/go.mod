@@ -1,4 +1,5 @@
-// Kubernetes' own programs, which `make conformance` builds unchanged.
+// Kubernetes' own programs, which `make conformance` builds unchanged. No Go file imports them, so
+// do not tidy: after changing the versions, run `GOFLAGS=-mod=mod make conformance`.
 module kube-actors.invalid/conformance
 
 go 1.27
@@ -144,11 +145,6 @@ require (
 	sigs.k8s.io/randfill v1.0.0 // indirect
 	sigs.k8s.io/structured-merge-diff/v6 v6.4.2 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
-)
-
-tool (
-	k8s.io/kubernetes/cmd/kube-apiserver
-	k8s.io/kubernetes/test/images/agnhost
 )
 
 // Kubernetes requires its staging modules at v0.0.0, and its own replacements do not apply here.
