@@ -42,7 +42,9 @@ def _comparable_object(obj: Object) -> Object:
         }
     if "items" in obj:
         items = map(_comparable_object, obj["items"] or ())
-        obj["items"] = sorted(items, key=lambda item: orjson.dumps(item, option=orjson.OPT_SORT_KEYS))
+        obj["items"] = sorted(
+            items, key=lambda item: orjson.dumps(item, option=orjson.OPT_SORT_KEYS)
+        )
     return obj
 
 
