@@ -105,7 +105,7 @@ api = together(
     ),
     click.option(
         "--enable-admission-plugins",
-        type=click.Choice(["PodNodeSelector"]),
+        type=click.Choice(["OwnerReferencesPermissionEnforcement", "PodNodeSelector"]),
         multiple=True,
         help="Admission plugins to enable in addition to kube-apiserver's defaults.",
     ),

@@ -115,7 +115,8 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         quota_bytes: Store size above which writes are rejected; 0 means no limit.
         audit: Which API requests are audited, and where the audit events go.
         token_issuers: OIDC issuers whose users may authenticate.
-        admission_plugins: Plugins to enable that are off by default: "PodNodeSelector".
+        admission_plugins: Plugins to enable that are off by default: "PodNodeSelector" and
+            "OwnerReferencesPermissionEnforcement".
         scheduler: A KubeSchedulerConfiguration, as parsed by ``read_scheduler``, or False for no
             scheduler.
         dns: Whether to serve cluster DNS.

@@ -68,8 +68,12 @@ CHAIN: tuple[Plugin, ...] = (
     Plugin("DRAAdminAccess", admin_access.admit, _DEVICES, updates=("status",)),
     Plugin("DRAAdminAccess", admin_access.admit, "resourceclaimtemplates.resource.k8s.io"),
 )
-_WEBHOOK_PLUGINS = ("MutatingAdmissionWebhook", "ValidatingAdmissionWebhook")
-OPTIONAL_PLUGINS = frozenset((*(plugin.name for plugin in CHAIN), *_WEBHOOK_PLUGINS)) - {
+_LATER_PLUGINS = (
+    "MutatingAdmissionWebhook",
+    "OwnerReferencesPermissionEnforcement",
+    "ValidatingAdmissionWebhook",
+)
+OPTIONAL_PLUGINS = frozenset((*(plugin.name for plugin in CHAIN), *_LATER_PLUGINS)) - {
     # A part of each of these runs outside this chain.
     *("NamespaceLifecycle", "LimitRanger", "NodeRestriction", "PodTopologyLabels", "DRAAdminAccess")
 }

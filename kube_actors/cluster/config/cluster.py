@@ -109,6 +109,7 @@ def _ttl(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
     check_argument(is_valid, attribute.name, "a number of seconds, or 0 for no expiry", value)
 
 
+_PLUGINS = ("OwnerReferencesPermissionEnforcement", "PodNodeSelector")
 QUOTA_BYTES = 2 << 30
 """etcd's default storage quota."""
 
@@ -144,7 +145,7 @@ class ClusterConfig:
     admission_plugins: tuple[str, ...] = attrs.field(
         default=(),
         converter=_tuple,
-        validator=each_is('["PodNodeSelector"]', lambda name: name == "PodNodeSelector"),
+        validator=each_is(f"a list of {' and '.join(_PLUGINS)}", lambda name: name in _PLUGINS),
     )
     scheduler: SchedulerConfiguration = attrs.field(
         factory=SchedulerConfiguration,

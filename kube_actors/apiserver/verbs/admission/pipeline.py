@@ -23,7 +23,13 @@ from kube_actors.apiserver.admission import (
 from kube_actors.apiserver.admission.webhooks.reinvocation import ReinvocationContext
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.metrics.admission import AdmissionTimer
-from kube_actors.apiserver.verbs.admission import functions, pod_security, policies, webhooks
+from kube_actors.apiserver.verbs.admission import (
+    functions,
+    owner_references,
+    pod_security,
+    policies,
+    webhooks,
+)
 
 _UNMANAGED = (
     ".metadata.managedFields was in an invalid state after admission; this could be caused by an "
@@ -130,7 +136,7 @@ async def _mutated(
 async def validate(
     call: Call, operation: str, obj: Object | None, old: Object | None = None
 ) -> None:
-    """Run validating admission on a write: LimitRanger, Pod Security, policies, then webhooks.
+    """Run validating admission on a write: built-in plugins, policies, then webhooks.
 
     Raises ``StatusError`` on denial.
     """
@@ -150,6 +156,8 @@ async def _validate(call: Call, operation: str, obj: Object | None, old: Object 
         where = server.cache, call.namespace, call.kind, call.target.subresource
         await call.confirmed(partial(validate_limits, *where, obj, old))
         await pod_security.validate(call, obj, old)
+        if owner_references.NAME in server.config.admission_plugins:
+            await call.confirmed(partial(owner_references.validate, call, obj, old))
         if call.target.subresource == "resize" and old is not None:
             await call.confirmed(partial(resize.validate, server.cache, obj, old))
         if old is not None and "resourceVersion" not in obj["metadata"]:
