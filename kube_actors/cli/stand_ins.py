@@ -1,6 +1,6 @@
 """Reads ``run --as``: the tool whose programs get stand-ins, and the options that apply to it."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any, Final
@@ -54,11 +54,12 @@ def _kind(options: ClusterOptions) -> Kind:
 
 @asynccontextmanager
 async def _running_cluster(
-    options: ClusterOptions, arguments: dict[str, Any]
+    options: ClusterOptions, arguments: dict[str, Any], prepare: Callable[[Cluster], None]
 ) -> AsyncIterator[Cluster]:
     cluster = options.cluster(
         timings=evolve(options.timings(), paced_controllers=True), **arguments
     )
+    prepare(cluster)
     async with cluster, options.reporting_images(cluster):
         for line in filter(None, (describe_cluster(cluster), cluster.wiring.address_note)):
             echo(f"kube-actors: {line}", err=True)

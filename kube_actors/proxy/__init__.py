@@ -14,10 +14,10 @@ from kube_actors.proxy.load_balancer import (
     run_simulated_load_balancer,
 )
 from kube_actors.proxy.nftables import Nftables, try_nftables
+from kube_actors.proxy.port_mapping import forward_port, run_host_ports
 from kube_actors.proxy.resolver import ServiceResolver, by_service, draw_lag_s
 from kube_actors.proxy.router import route_services
 from kube_actors.proxy.routing import Frontend, Route, make_routes, project_service, project_slice
-from kube_actors.proxy.tcp import run_host_ports
 
 __all__ = [
     "route_services",
@@ -32,6 +32,7 @@ __all__ = [
     "ServiceResolver",
     "by_service",
     "draw_lag_s",
+    "forward_port",
     "make_routes",
     "on_loopback",
     "project_service",

@@ -9,18 +9,13 @@ so that no client mistakes a partial response for a complete one.
 import logging
 import socket
 import struct
-from collections.abc import Mapping
-from functools import partial
 
 import anyio
 from anyio.abc import ByteStream, SocketAttribute, TaskGroup
 
-from kube_actors.actor import Actor
 from kube_actors.actor.tcp import listen_tcp, rate_limited, serve_streams
 from kube_actors.net.outbound import connect_tcp
-from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.forwarding import Forwarding
-from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.routing import Frontend, Route
 
 CHUNK_BYTES = 65536
@@ -46,22 +41,14 @@ async def serve_tcp(
         return error
     async with listener:
         raw = listener.extra(SocketAttribute.raw_socket)
-        await _accept_all(raw, forwarding, connections)
+        await accept_all(raw, forwarding, connections)
     return None
 
 
-async def run_host_ports(actor: Actor, listeners: Mapping[int, socket.socket]) -> None:
-    """Relay the connections of each listening socket to that port of 127.0.0.1; never returns."""
-    async with anyio.create_task_group() as tasks:
-        for port, listener in listeners.items():
-            route = partial(Route, "host", "", (("127.0.0.1", port),))
-            forwarding = Forwarding(route, Balancer(actor.random), actor.clock.monotonic, Limits())
-            tasks.start_soon(_accept_all, listener, forwarding, tasks)
-
-
-async def _accept_all(
+async def accept_all(
     listener: socket.socket, forwarding: Forwarding, connections: TaskGroup
 ) -> None:
+    """Relay each connection of a listening socket in ``connections``, until cancelled."""
     address, port = listener.getsockname()[:2]
 
     @rate_limited

@@ -36,6 +36,12 @@ async def serve_udp(frontend: Frontend, forwarding: Forwarding) -> OSError | Non
         socket = await bind_shared_udp(frontend.address, frontend.port)
     except OSError as error:
         return error
+    await relay_datagrams(socket, forwarding)
+    return None
+
+
+async def relay_datagrams(socket: UDPSocket, forwarding: Forwarding) -> None:
+    """Relay the datagrams of a bound socket until cancelled, and then close it."""
     sessions: OrderedDict[Client, _Session] = OrderedDict()
     async with socket, anyio.create_task_group() as tasks:
         tasks.start_soon(_expire, sessions, forwarding.limits.session_idle_s)
@@ -58,7 +64,6 @@ async def serve_udp(frontend: Frontend, forwarding: Forwarding) -> OSError | Non
                 for client in list(sessions):
                     await _end(sessions, client)
             tasks.cancel_scope.cancel()
-    return None
 
 
 async def _session(

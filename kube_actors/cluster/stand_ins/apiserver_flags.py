@@ -47,6 +47,7 @@ IGNORED: Final = (
 
 _FIXED: Final = {
     "enable-garbage-collector": "true",
+    "allow-privileged": "true",
     "insecure-port": "0",
     "service-account-lookup": "true",
     "audit-log-format": "json",
@@ -146,6 +147,25 @@ def read_apiserver_flags(arguments: Sequence[str], directory: Path) -> ApiServer
     settings["kinds"] = read_runtime_config(flags.items("runtime-config"), gates)
     _check_rest(flags.flags)
     return ApiServerFlags(f"{host}:{port}", certificate, authority, etcd_servers, settings)
+
+
+def read_extra_args(arguments: Mapping[str, str]) -> dict[str, Any]:
+    """Read flags that are added to kubeadm's, and return fields of ``ApiServerConfig``.
+
+    A flag that names a file is not supported, because that is a file of a node. Raises Refused.
+    """
+    flags = _Unread({name: [value] for name, value in arguments.items()}, Path())
+    settings = _admission(flags)
+    if {*(flags.items("authorization-mode") or ("Node", "RBAC"))} != {"Node", "RBAC"}:
+        raise Refused("only --authorization-mode=Node,RBAC is supported")
+    flags.text("bind-address")  # It is an address inside the node.
+    for name in ("service-node-port-range", "event-ttl"):
+        if name in flags.flags:
+            with _reading(name):
+                settings |= _SETTINGS[name](flags)
+                ApiServerConfig(stores=(Address("store/1"),), **settings)  # Validates the value.
+    _check_rest(flags.flags)
+    return settings
 
 
 def _certificate(flags: _Unread) -> KeyPair:

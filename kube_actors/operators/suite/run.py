@@ -2,7 +2,7 @@
 
 import os
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, nullcontext
 from pathlib import Path
 from typing import Any
@@ -109,7 +109,9 @@ async def _run(
         tap = Tap(plan, process, tasks)
 
         @asynccontextmanager
-        async def running(arguments: dict[str, Any]) -> AsyncIterator[Cluster]:
+        async def running(
+            arguments: dict[str, Any], prepare: Callable[[Cluster], None] = lambda _: None
+        ) -> AsyncIterator[Cluster]:
             defaults: dict[str, Any] = {
                 "masters": 1,
                 "nodes": clusters.nodes,
@@ -118,7 +120,8 @@ async def _run(
                 "pod_network": "auto",
                 "timings": Timings(paced_controllers=True),
             }
-            async with Cluster(**defaults | arguments) as cluster:
+            prepare(cluster := Cluster(**defaults | arguments))
+            async with cluster:
                 await (wait_for_defaults if arguments else prepare_for_tests)(cluster)
                 if clusters.setup:
                     await cluster.client.apply(list(clusters.setup))

@@ -29,11 +29,13 @@ from kube_actors.cluster.stand_ins.kind.config import DEFAULT_CONFIG, KindConfig
 from kube_actors.cluster.stand_ins.kind.contents import (
     add_component_pods,
     export_logs,
-    mark_control_plane,
+    mark_nodes,
 )
 from kube_actors.cluster.stand_ins.kind.engines import ENGINE_PROGRAMS, guard_engines
 from kube_actors.cluster.stand_ins.kind.images import load_archive, load_from_engine
 from kube_actors.cluster.stand_ins.kind.kubeconfigs import kubeconfig_of, kubeconfig_path, listed_in
+from kube_actors.cluster.stand_ins.kind.plan import KindPlan
+from kube_actors.cluster.stand_ins.kind.ports import bound_ports, start_relays
 from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
 from kube_actors.node.images import ARCHITECTURE, IMAGE_RUNTIMES, ImagePolicy
 from kube_actors.serialization import InputError, Malformed, parse_document, parse_duration
@@ -42,8 +44,13 @@ _VERSION: Final = "0.33.0"
 """The release of kind whose command line is imitated."""
 _START_ERRORS: Final = (Failed, InvalidConfig, NoFreeBlock, NotReady, OSError, StatusError)
 
-StartCluster = Callable[[dict[str, Any]], AbstractAsyncContextManager[Cluster]]
-"""Runs a cluster with these arguments of ``Cluster``, and with its own for the others."""
+StartCluster = Callable[
+    [dict[str, Any], Callable[[Cluster], None]], AbstractAsyncContextManager[Cluster]
+]
+"""Runs a cluster with these arguments of ``Cluster``, and with its own for the others.
+
+It passes the cluster to the given function before it starts it.
+"""
 
 
 class _Entry:
@@ -220,14 +227,20 @@ class Kind:
             with entry.scope, entry.kubeconfigs, cluster_directory(None) as directory:
                 # Like a node of kind, a node has only the images that were loaded or pulled.
                 images = {"local_images": ImagePolicy(store=directory / "images")}
-                arguments = config.arguments(name, self._nodes, working_dir)
-                async with self._start(arguments | images) as cluster:
-                    await mark_control_plane(cluster, config)
-                    await add_component_pods(cluster)
-                    entry.cluster = cluster
-                    self._export_kubeconfig(name, path)
-                    entry.settled.set()
-                    await anyio.sleep_forever()
+                plan = KindPlan.of(config, name, self._nodes, working_dir)
+                with bound_ports(plan.port_mappings()) as ports:
+                    plan.create_mount_sources()
+                    async with (
+                        self._start(plan.arguments() | images, plan.configure_api) as cluster,
+                        anyio.create_task_group() as relays,
+                    ):
+                        await mark_nodes(cluster, plan)
+                        await add_component_pods(cluster)
+                        await start_relays(cluster, ports, relays)
+                        entry.cluster = cluster
+                        self._export_kubeconfig(name, path)
+                        entry.settled.set()
+                        await anyio.sleep_forever()
         except Exception as error:
             expected, others = ExceptionGroup("", [error]).split(_START_ERRORS)
             if others or entry.settled.is_set():

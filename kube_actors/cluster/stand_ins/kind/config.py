@@ -1,28 +1,30 @@
-"""Reads the file of ``kind create cluster --config``, and plans the nodes that it describes."""
+"""Reads the file of ``kind create cluster --config``."""
 
-from collections import Counter
-from collections.abc import Mapping, Sequence
-from pathlib import Path
+from collections.abc import Mapping
+from ipaddress import ip_address, ip_network
 from typing import Any, Final, Literal
 
 import attrs
 
 from kube_actors._base.frozen import frozen
 from kube_actors.cluster.config.cluster import MASTER_COUNTS, IpFamily
-from kube_actors.cluster.config.nodes import NodeSpec
+from kube_actors.cluster.stand_ins.kind import containerd, kubeadm
+from kube_actors.cluster.stand_ins.kind.kubeadm import UNSUPPORTED, Registration, Setting
 from kube_actors.serialization import Document, Malformed, StrictConverter
 
-_OF_KUBEADM: Final = ("kubeadmConfigPatches", "kubeadmConfigPatchesJSON6902")
-_OF_CONTAINERD: Final = ("containerdConfigPatches", "containerdConfigPatchesJSON6902")
 _UNSUPPORTED: Final = {
-    "": ("featureGates", "runtimeConfig", *_OF_KUBEADM, *_OF_CONTAINERD),
-    "networking": ("podSubnet", "serviceSubnet", "disableDefaultCNI", "dnsSearch"),
-    "nodes": ("extraPortMappings", *_OF_KUBEADM),
-    "extraMounts": ("selinuxRelabel",),
+    "": ("kubeadmConfigPatchesJSON6902", "containerdConfigPatchesJSON6902"),
+    "networking": ("disableDefaultCNI", "dnsSearch"),
+    "nodes": ("kubeadmConfigPatchesJSON6902",),
+    "extraMounts": (),
+    "extraPortMappings": (),
 }
 """The fields that are refused unless they are empty or false, by the section that has them."""
-_DEFAULTED: Final = ("role", "ipFamily", "apiServerAddress", "kubeProxyMode", "propagation")
+_DEFAULTED: Final = (
+    *("role", "ipFamily", "apiServerAddress", "kubeProxyMode", "propagation", "protocol"),
+)
 """The fields in which kind reads an empty string as the default."""
+_API_PORT: Final = 6443
 _CONVERTER: Final = StrictConverter(camel=True)
 
 
@@ -32,29 +34,38 @@ class _Mount:
     container_path: str
     read_only: bool = False
     propagation: Literal["None", "HostToContainer"] = "None"
+    selinux_relabel: bool = False  # Pods run with the user's own SELinux label.
 
-    def prepare(self, directory: Path) -> str:
-        """Return this as an extra mount. Like Docker, create a missing directory."""
-        if not (source := directory / self.host_path).exists():
-            source.mkdir(parents=True)
-        return f"{source}:{self.container_path}{':ro' if self.read_only else ''}"
+
+@frozen
+class _PortMapping:
+    container_port: int
+    host_port: int = 0
+    listen_address: str = ""
+    protocol: Literal["TCP", "UDP", "tcp", "udp"] = "TCP"
 
 
 @frozen
 class _Node:
     role: Literal["control-plane", "worker"] = "control-plane"
     image: str = ""
-    labels: Mapping[str, str | int | bool] = attrs.field(factory=dict)
+    labels: Mapping[str, str | int | float | bool] = attrs.field(factory=dict)
     extra_mounts: tuple[_Mount, ...] = ()
+    extra_port_mappings: tuple[_PortMapping, ...] = ()
+    kubeadm_config_patches: tuple[str, ...] = ()
 
 
 @frozen
 class _Networking:
     ip_family: IpFamily | None = None
-    api_server_address: Literal["127.0.0.1"] = "127.0.0.1"
+    # The suite runs on this machine, so the API listens on loopback for either address.
+    api_server_address: Literal["127.0.0.1", "0.0.0.0"] = "127.0.0.1"
     api_server_port: int = 0
     # Services work alike in each of these modes.
     kube_proxy_mode: Literal["iptables", "ipvs", "nftables"] = "iptables"
+    # With or without these, a cluster takes addresses that are free on this machine.
+    pod_subnet: str = ""
+    service_subnet: str = ""
 
 
 @frozen
@@ -66,54 +77,45 @@ class KindConfig:
     name: str = ""
     nodes: tuple[_Node, ...] = ()
     networking: _Networking = _Networking()
+    feature_gates: Mapping[str, bool] = attrs.field(factory=dict)
+    runtime_config: Mapping[str, str | bool] = attrs.field(factory=dict)
+    kubeadm_config_patches: tuple[str, ...] = ()
+    containerd_config_patches: tuple[str, ...] = ()
 
     def roles(self, default_count: int) -> list[str]:
         """Return each node's role. Without ``nodes``, the cluster has ``default_count`` nodes."""
         default = ["control-plane", *["worker"] * (default_count - 1)]
         return [node.role for node in self.nodes] or default
 
-    def arguments(self, name: str, defaults: Sequence[NodeSpec], directory: Path) -> dict[str, Any]:
-        """Return the arguments of ``Cluster`` that this file decides.
+    def registration(self, index: int) -> Registration:
+        """Return what the kubeadm patches ask of a node. Raises Malformed."""
+        # kubeadm gives every node the KubeletConfiguration of the first.
+        first = self._settings(self._first).items()
+        shared = {name: each for name, each in first if name.startswith("KubeletConfiguration.")}
+        return kubeadm.read_registration(shared | self._settings(index))
 
-        The cluster has the nodes ``defaults``, unless the file lists nodes. These are then copies
-        of the first default. Relative paths start at ``directory``. Raises InvalidConfig, OSError.
-        """
-        first = defaults[0]
-        specs = [
-            attrs.evolve(
-                first,
-                name="",
-                labels={**first.labels, **_labels(node)},
-                extra_mounts=[
-                    *first.extra_mounts,
-                    *(m.prepare(directory) for m in node.extra_mounts),
-                ],
-            )
-            for node in self.nodes
-        ] or list(defaults)
-        counts = Counter[str]()
-        for index, role in enumerate(self.roles(len(defaults))):
-            counts[role] += 1
-            if specs[index].name in ("", f"node-{index + 1}"):
-                number = counts[role] if counts[role] > 1 else ""
-                specs[index] = attrs.evolve(specs[index], name=f"{name}-{role}{number}")
-        port = max(self.networking.api_server_port, 0)  # kind takes -1 for any port too.
-        arguments = {"nodes": specs, "listen": f"127.0.0.1:{port}"}
-        optional = {
-            "masters": self.nodes and counts["control-plane"],
-            "ip_family": self.networking.ip_family,
-        }
-        return arguments | {key: value for key, value in optional.items() if value}
+    def api_settings(self) -> dict[str, Any]:
+        """Return the fields of ``ApiServerConfig`` that this file sets. Raises Malformed."""
+        gates = kubeadm.api_flag("feature-gates", self.feature_gates, "featureGates")
+        versions = kubeadm.api_flag("runtime-config", self.runtime_config, "runtimeConfig")
+        kubeadm.read_api_settings(gates)  # Other components get these, whatever a patch says.
+        return kubeadm.read_api_settings(gates | versions | self._settings(self._first))
+
+    @property
+    def _first(self) -> int:
+        return self.roles(1).index("control-plane")
+
+    def _settings(self, index: int) -> dict[str, Setting]:
+        own = self.nodes[index].kubeadm_config_patches if self.nodes else ()
+        patches = [
+            Setting(text, f"{section}kubeadmConfigPatches[{number}]")
+            for section, texts in (("", self.kubeadm_config_patches), (f"nodes[{index}].", own))
+            for number, text in enumerate(texts)
+        ]
+        return kubeadm.read_patches(patches, joins=index != self._first)
 
 
 DEFAULT_CONFIG: Final = KindConfig("Cluster", "kind.x-k8s.io/v1alpha4")
-
-
-def _labels(node: _Node) -> dict[str, str]:
-    return {
-        key: value if isinstance(value, str) else str(value).lower()
-        for key, value in node.labels.items()
-    }
 
 
 def read_config(document: Document) -> KindConfig:
@@ -126,9 +128,46 @@ def _convert(data: object) -> KindConfig:
     masters = config.roles(1).count("control-plane")
     if masters not in MASTER_COUNTS:
         raise Malformed("nodes", f"expected 1, 3 or 5 with the role control-plane, not {masters}")
-    if not -1 <= config.networking.api_server_port <= 65535:
-        raise Malformed("networking.apiServerPort", "expected a port up to 65535, or 0 for any")
+    _check_networking(config.networking)
+    for index, node in enumerate(config.nodes):
+        for number, mapping in enumerate(node.extra_port_mappings):
+            _check_mapping(mapping, f"nodes[{index}].extraPortMappings[{number}]")
+    for number, text in enumerate(config.containerd_config_patches):
+        containerd.check_patch(text, f"containerdConfigPatches[{number}]")
+    for index in range(len(config.roles(2))):  # Without ``nodes``, workers may join too.
+        config.registration(index)
+    config.api_settings()
     return config
+
+
+def _check_networking(networking: _Networking) -> None:
+    _check_host_port(networking.api_server_port, "networking.apiServerPort")
+    for name, text in (("pod", networking.pod_subnet), ("service", networking.service_subnet)):
+        try:
+            for subnet in filter(None, text.split(",")):
+                ip_network(subnet.strip(), strict=False)
+        except ValueError:
+            problem = f"expected a subnet such as 10.244.0.0/16, not {text!r}"
+            raise Malformed(f"networking.{name}Subnet", problem) from None
+
+
+def _check_host_port(port: int, path: str) -> None:
+    if not -1 <= port <= 65535:  # kind takes -1 for any port too.
+        raise Malformed(path, "expected a port up to 65535, or 0 for any")
+
+
+def _check_mapping(mapping: _PortMapping, path: str) -> None:
+    _check_host_port(mapping.host_port, f"{path}.hostPort")
+    if not 0 < mapping.container_port <= 65535:
+        raise Malformed(f"{path}.containerPort", "expected a port from 1 to 65535")
+    if mapping.container_port == _API_PORT:
+        problem = "the API server is not on a node here: set networking.apiServerPort instead"
+        raise Malformed(f"{path}.containerPort", problem)
+    try:
+        ip_address(mapping.listen_address or "127.0.0.1")
+    except ValueError:
+        problem = f"expected an IP address, not {mapping.listen_address!r}"
+        raise Malformed(f"{path}.listenAddress", problem) from None
 
 
 def _supported(data: object, section: str, path: str) -> object:
@@ -142,7 +181,7 @@ def _supported(data: object, section: str, path: str) -> object:
         where = f"{path}.{key}".lstrip(".")
         if key in _UNSUPPORTED[section]:
             if value:
-                raise Malformed(where, "this field is not supported: remove it, or use kind itself")
+                raise Malformed(where, f"this field is {UNSUPPORTED}")
         elif value is not None and not (value == "" and key in _DEFAULTED):
             kept[key] = _supported(value, key, where) if key in _UNSUPPORTED else value
     return kept

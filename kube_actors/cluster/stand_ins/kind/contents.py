@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Final
 
 from kube_actors.actor.loop import run_in_thread
-from kube_actors.api import StatusError, container_statuses
+from kube_actors.api import Object, StatusError, container_statuses
 from kube_actors.cluster.cluster import Cluster
-from kube_actors.cluster.stand_ins.kind.config import KindConfig
+from kube_actors.cluster.stand_ins.kind.plan import KindPlan
 from kube_actors.serialization import ANY_FILE, write_output
 
 _CONTROL_PLANE: Final = "node-role.kubernetes.io/control-plane"
@@ -20,16 +20,20 @@ _COMPONENTS: Final = {
 _PLACEHOLDER: Final = "placeholder"
 
 
-async def mark_control_plane(cluster: Cluster, config: KindConfig) -> None:
-    """Label the control-plane nodes. As with kind, taint them if the file lists several nodes."""
-    nodes = cluster.config.nodes
-    for node, role in zip(nodes, config.roles(len(nodes)), strict=True):
-        if role == "control-plane":
-            patch = {"metadata": {"labels": {_CONTROL_PLANE: ""}}}
-            taint = {"spec": {"taints": [{"key": _CONTROL_PLANE, "effect": "NoSchedule"}]}}
-            await cluster.client.patch(
-                "nodes", node.name, patch | taint if config.nodes[1:] else patch
-            )
+async def mark_nodes(cluster: Cluster, plan: KindPlan) -> None:
+    """Label the control-plane nodes, and give each node its taints.
+
+    As with kind, a control-plane node is tainted by default if the file lists several nodes.
+    """
+    for node, role, registration in plan.nodes:
+        is_master, has_others = role == "control-plane", len(plan.config.nodes) > 1
+        default = [{"key": _CONTROL_PLANE, "effect": "NoSchedule"}] if is_master else []
+        taints = default if registration.taints is None else registration.taints
+        taints = [each for each in taints if has_others or each["key"] != _CONTROL_PLANE]
+        taints += [each for each in registration.kubelet_taints if each not in taints]
+        patch: Object = {"metadata": {"labels": {_CONTROL_PLANE: ""}}} if is_master else {}
+        if patch := patch | ({"spec": {"taints": taints}} if taints else {}):
+            await cluster.client.patch("nodes", node.name, patch)
 
 
 async def add_component_pods(cluster: Cluster) -> None:

@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager
 import anyio
 import pytest
 
+from kube_actors.api import StatusError
 from kube_actors.cluster import Cluster, NodeSpec
 from kube_actors.cluster.kind_replacement import Hiding
 from kube_actors.cluster.stand_ins import Kind, serving
@@ -28,14 +29,16 @@ CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 class Suite:
     """Runs ``kind``, and keeps the clusters that are running, and the reports."""
 
-    def __init__(self, directory):
+    def __init__(self, directory, runtime, options):
         self.directory, self.clusters, self.reports, self.variables = directory, [], [], {}
         self.has_started, self.hangs = anyio.Event(), False
-        self.tool = Kind(self._start, [NodeSpec("simulated")])
+        self.options = options
+        self.tool = Kind(self._start, [NodeSpec(runtime)])
 
     @asynccontextmanager
-    async def _start(self, arguments):
-        async with Cluster(**{"masters": 1, "dns": False} | arguments) as cluster:
+    async def _start(self, arguments, prepare):
+        prepare(cluster := Cluster(**{"masters": 1, "dns": False} | self.options | arguments))
+        async with cluster:
             self.clusters.append(cluster)
             self.has_started.set()
             try:
@@ -59,8 +62,8 @@ class Suite:
 
 
 @asynccontextmanager
-async def suite_in(directory):
-    suite = Suite(directory)
+async def suite_in(directory, runtime="simulated", **options):
+    suite = Suite(directory, runtime, options)
     async with serving(
         suite.tool, directory / "kubeconfig", suite.reports.append, Hiding()
     ) as variables:
@@ -117,6 +120,63 @@ async def test_a_configured_cluster_has_the_nodes_and_pods_that_suites_expect(tm
         assert "app is not loaded" in suite.reports[1]
         await suite.kind("delete clusters --all")
         assert suite.clusters == []
+
+
+PATCHED = """
+featureGates: {MaxUnavailableStatefulSet: true}
+nodes:
+- kubeadmConfigPatches:
+  - "{kind: InitConfiguration, nodeRegistration: {taints: []}}"
+  - |
+    kind: ClusterConfiguration
+    apiServer:
+      extraArgs:
+        enable-admission-plugins: NodeRestriction,OwnerReferencesPermissionEnforcement
+        disable-admission-plugins: ServiceAccount
+        service-node-port-range: 80-80
+- role: worker
+  kubeadmConfigPatches:
+  - |
+    kind: JoinConfiguration
+    nodeRegistration:
+      taints: [{key: a, effect: NoExecute}]
+      kubeletExtraArgs: {node-labels: tier=db, register-with-taints: "b=c:NoSchedule", max-pods: 7}
+"""
+
+
+async def test_kubeadm_patches_reach_the_nodes_and_the_api_server(tmp_path):
+    async with suite_in(tmp_path, admission_plugins=["PodNodeSelector"]) as suite:
+        await suite.kind("create cluster --config -", stdin=(HEADER + PATCHED).encode())
+        client = suite.clusters[0].client
+        first, worker = await client.items("nodes")
+        assert not first["spec"].get("taints")
+        assert worker["spec"]["taints"] == [
+            {"key": "a", "effect": "NoExecute"},
+            {"key": "b", "value": "c", "effect": "NoSchedule"},
+        ]
+        assert worker["metadata"]["labels"]["tier"] == "db"
+        assert worker["status"]["allocatable"]["pods"] == "7"
+
+        async def create(version, kind, spec, by=client, **metadata):
+            head = {"apiVersion": version, "kind": kind, "metadata": {"name": "a", **metadata}}
+            return (await by.create(head | {"spec": spec}))["spec"]
+
+        service = await create("v1", "Service", {"type": "NodePort", "ports": [{"port": 1}]})
+        assert service["ports"][0]["nodePort"] == 80
+        noted = {"annotations": {"scheduler.alpha.kubernetes.io/node-selector": "tier=db"}}
+        await client.patch("namespaces", "default", {"metadata": noted})
+        spec = {"containers": [{"name": "main", "image": "app"}]}
+        pod = await create("v1", "Pod", spec)
+        assert (pod["nodeSelector"], pod.get("serviceAccountName")) == ({"tier": "db"}, None)
+        template = {"metadata": {"labels": {"a": "b"}}, "spec": spec}
+        selected = {"replicas": 0, "selector": {"matchLabels": {"a": "b"}}, "template": template}
+        strategy = (await create("apps/v1", "StatefulSet", selected))["updateStrategy"]
+        assert strategy["rollingUpdate"]["maxUnavailable"] == 1
+        controller = client.acting_as("system:serviceaccount:kube-system:job-controller", [])
+        owner = {"apiVersion": "v1", "kind": "Pod", "name": "a", "uid": "1"}
+        owners = [owner | {"blockOwnerDeletion": True}]
+        with pytest.raises(StatusError, match="cannot set blockOwnerDeletion"):
+            await create("v1", "Pod", spec, controller, name="b", ownerReferences=owners)
 
 
 @pytest.mark.parametrize("ending", ["terminate", "kill", "delete"])

@@ -1,20 +1,49 @@
 """What each field of kind's configuration file does."""
 
+import json
 from pathlib import Path
 
 import pytest
 
 from kube_actors.cluster import NodeSpec
+from kube_actors.cluster.stand_ins.feature_gates import read_feature_gates
 from kube_actors.cluster.stand_ins.kind.config import read_config
+from kube_actors.cluster.stand_ins.kind.plan import KindPlan
 from kube_actors.serialization import InputError, parse_document
 
 HEADER = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
 DEFAULTS = [NodeSpec("simulated", name, {"pool": "a"}) for name in ("node-1", "node-2", "big")]
+REAL = [NodeSpec("process")]
+REGISTRY = 'plugins."io.containerd.grpc.v1.cri".registry'
 
 
-def arguments(text, directory=Path()):
+def plan(text, directory=Path(), defaults=DEFAULTS):
     config = read_config(parse_document(HEADER + text, "kind.yaml"))
-    return config.arguments("e2e", DEFAULTS, directory)
+    return KindPlan.of(config, "e2e", defaults, directory)
+
+
+def arguments(text):
+    return plan(text).arguments()
+
+
+def patches(*texts):
+    return f"kubeadmConfigPatches: {json.dumps(texts)}"
+
+
+def api_flags(flags):
+    return patches(f"{{kind: ClusterConfiguration, apiServer: {{extraArgs: {flags}}}}}")
+
+
+def kubelet_flags(kind, flags):
+    return f"{{kind: {kind}Configuration, nodeRegistration: {{kubeletExtraArgs: {flags}}}}}"
+
+
+def containerd(text):
+    return f"containerdConfigPatches: {json.dumps([text])}"
+
+
+def mapping(fields):
+    return f"nodes: [{{extraPortMappings: [{{{fields}}}]}}]"
 
 
 def test_listed_nodes_get_the_names_of_kind_and_their_labels():
@@ -41,27 +70,121 @@ def test_the_port_and_the_ip_family_are_honoured():
 
 
 def test_extra_mounts_belong_to_their_node_and_start_at_the_commands_directory(tmp_path):
-    mounts = "[{hostPath: ./new, containerPath: /data, readOnly: true}]"
-    first, second = arguments(f"nodes: [{{}}, {{role: worker, extraMounts: {mounts}}}]", tmp_path)[
-        "nodes"
-    ]
+    mounts = "[{hostPath: ./new, containerPath: /data, readOnly: true, selinuxRelabel: true}]"
+    planned = plan(f"nodes: [{{}}, {{role: worker, extraMounts: {mounts}}}]", tmp_path, REAL)
+    first, second = planned.arguments()["nodes"]
     assert (first.extra_mounts, second.extra_mounts) == ((), (f"{tmp_path}/new:/data:ro",))
+    planned.create_mount_sources()
     assert (tmp_path / "new").is_dir()
+
+
+def test_a_simulated_node_gets_no_mount_and_opens_no_port():
+    mounts = "extraMounts: [{hostPath: a, containerPath: /a}]"
+    planned = plan(f"nodes: [{{{mounts}, extraPortMappings: [{{containerPort: 1, hostPort: 1}}]}}]")
+    assert (planned.nodes[0].spec.extra_mounts, planned.port_mappings()) == ((), [])
+
+
+@pytest.mark.parametrize(
+    ("fields", "networking", "expected"),
+    [
+        ("hostPort: 81", "", [("127.0.0.1", 81, "TCP")]),
+        ("hostPort: 81, protocol: udp", "ipFamily: ipv6", [("::1", 81, "UDP")]),
+        ("hostPort: 81, listenAddress: 0.0.0.0, protocol: ''", "", [("0.0.0.0", 81, "TCP")]),
+        ("hostPort: 0", "", []),
+    ],
+)
+def test_a_port_is_opened_on_loopback_unless_the_file_names_an_address(
+    fields, networking, expected
+):
+    text = f"networking: {{{networking}}}\n" + mapping(f"containerPort: 80, {fields}")
+    mappings = plan(text, defaults=REAL).port_mappings()
+    assert mappings == [(*each, "e2e-control-plane", 80) for each in expected]
+
+
+def test_the_first_control_plane_node_is_initialised_and_the_others_join():
+    both = patches(
+        kubelet_flags("Init", "{node-labels: 'is=first'}"),
+        kubelet_flags("Join", "[{name: node-labels, value: 'is=other, b='}]"),
+        "{kind: KubeletConfiguration, maxPods: 9}",
+    )
+    own = patches(kubelet_flags("Join", "{node-labels: is=own, max-pods: '3'}"))
+    nodes = f"nodes: [{{role: worker}}, {{labels: {{lost: x}}}}, {{role: worker, {own}}}]"
+    assert [(node.labels, node.pods) for node in arguments(f"{both}\n{nodes}")["nodes"]] == [
+        ({"pool": "a", "is": "other", "b": ""}, 9),
+        ({"pool": "a", "is": "first"}, 9),
+        ({"pool": "a", "is": "own"}, 3),
+    ]
+
+
+def test_the_feature_gates_of_a_patch_replace_those_of_the_file():
+    gates = "featureGates: {StorageVersionMigrator: true}\n"
+    assert "StorageVersionMigrator" in plan(gates).config.api_settings()["feature_gates"]
+    patched = plan(gates + api_flags("{feature-gates: MaxUnavailableStatefulSet=true}"))
+    assert patched.config.api_settings() == {
+        "feature_gates": read_feature_gates(["MaxUnavailableStatefulSet=true"])
+    }
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "networking: {podSubnet: '10.1.0.0/16,fd00::/56', serviceSubnet: 10.2.0.0/16}",
+        "networking: {apiServerAddress: 0.0.0.0}",
+        "runtimeConfig: {api/alpha: false}",
+        containerd(f'[{REGISTRY}]\nconfig_path = "/etc/containerd/certs.d"'),
+        containerd(f'[{REGISTRY}.mirrors."localhost:5001"]\nendpoint = ["http://registry:5000"]'),
+        patches("{kind: ClusterConfiguration, scheduler: {extraArgs: {bind-address: 0.0.0.0}}}"),
+        patches("{kind: ClusterConfiguration, metadata: {name: a}, apiServer: {certSANs: [a]}}"),
+        patches("{kind: KubeProxyConfiguration, metricsBindAddress: 0.0.0.0}"),
+        patches("{kind: KubeletConfiguration, featureGates: {KubeletInUserNamespace: true}}"),
+        patches(kubelet_flags("Init", "{authorization-mode: AlwaysAllow}")),
+    ],
+)
+def test_a_harmless_setting_changes_nothing(text):
+    assert (arguments(text), plan(text).config.api_settings()) == (arguments(""), {})
 
 
 @pytest.mark.parametrize(
     ("text", "named"),
     [
-        ("featureGates: {A: true}", "featureGates.*not supported"),
-        ("nodes: [{extraPortMappings: [{}]}]", r"nodes\[0\].extraPortMappings.*not supported"),
+        ("featureGates: {A: true}", "featureGates.*A=true is not supported"),
+        ("runtimeConfig: {batch/v1: 'false'}", "runtimeConfig.*batch/v1"),
+        (mapping(""), r"nodes\[0\].extraPortMappings.*containerPort"),
+        (mapping("containerPort: 0"), "containerPort"),
+        (mapping("containerPort: 6443"), "set networking.apiServerPort"),
+        (mapping("containerPort: 1, hostPort: 65536"), "hostPort"),
+        (mapping("containerPort: 1, protocol: SCTP"), "protocol"),
+        (mapping("containerPort: 1, listenAddress: example.com"), "listenAddress"),
+        (api_flags("{enable-admission-plugins: AlwaysPullImages}"), "AlwaysPullImages"),
+        (
+            api_flags("{enable-admission-plugins: Priority, disable-admission-plugins: Priority}"),
+            "both enabled and disabled",
+        ),
+        (api_flags("{audit-policy-file: /a}"), r"Patches\[0\]: --audit-policy-file"),
+        (api_flags("{authorization-mode: AlwaysAllow}"), "authorization-mode"),
+        (api_flags("{service-node-port-range: 9-1}"), "service-node-port-range"),
+        (api_flags("[{key: v}]"), 'unknown field "key"'),
+        (patches(kubelet_flags("Init", "{system-reserved: cpu=1}")), "system-reserved"),
+        (patches(kubelet_flags("Join", "{node-labels: a}")), "node-labels: expected KEY=VALUE"),
+        (patches(kubelet_flags("Join", "{register-with-taints: a=b}")), "taint's effect"),
+        (patches(kubelet_flags("Join", "{feature-gates: A=true}")), "A=true"),
+        (patches("{kind: KubeletConfiguration, maxPods: many}"), "maxPods"),
+        (patches("{kind: KubeletConfiguration, featureGates: {A: true}}"), "A=true"),
+        (patches("{kind: ClusterConfiguration, networking: {dnsDomain: a}}"), "dnsDomain"),
+        (patches("{kind: InitConfiguration, apiVersion: kubeadm.k8s.io/v1beta2}"), "v1beta2"),
+        (patches("{kind: InitConfig}"), "whose kind is"),
+        (patches("a: ["), r"kubeadmConfigPatches\[0\].*YAML"),
+        (containerd(f'[{REGISTRY}.mirrors."docker.io"]\nendpoint = []'), "mirrors.docker.io"),
+        (containerd("["), "not valid TOML"),
+        ("networking: {podSubnet: 10.0.0/8}", "podSubnet"),
         ("networking: {disableDefaultCNI: true}", "networking.disableDefaultCNI.*not supported"),
         ("networking: {kubeProxyMode: none}", "kubeProxyMode"),
-        ("networking: {apiServerAddress: 0.0.0.0}", "apiServerAddress"),
+        ("networking: {apiServerAddress: 192.0.2.1}", "apiServerAddress"),
         ("networking: {apiServerPort: 65536}", "apiServerPort"),
         ("nodes: [{role: worker}]", "control-plane, not 0"),
         (
-            "nodes: [{extraMounts: [{hostPath: a, containerPath: /a, selinuxRelabel: true}]}]",
-            "selinuxRelabel",
+            "nodes: [{extraMounts: [{hostPath: a, containerPath: /, propagation: Bidirectional}]}]",
+            "propagation",
         ),
         ("node: []", "node"),
     ],
