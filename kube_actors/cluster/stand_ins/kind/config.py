@@ -49,7 +49,7 @@ class _PortMapping:
 class _Node:
     role: Literal["control-plane", "worker"] = "control-plane"
     image: str = ""
-    labels: Mapping[str, str | int | float | bool] = attrs.field(factory=dict)
+    labels: Mapping[str, str | int | bool] = attrs.field(factory=dict)
     extra_mounts: tuple[_Mount, ...] = ()
     extra_port_mappings: tuple[_PortMapping, ...] = ()
     kubeadm_config_patches: tuple[str, ...] = ()

@@ -186,6 +186,7 @@ def test_a_harmless_setting_changes_nothing(text):
             "nodes: [{extraMounts: [{hostPath: a, containerPath: /, propagation: Bidirectional}]}]",
             "propagation",
         ),
+        ("nodes: [{labels: {version: 1.10}}]", "labels"),
         ("node: []", "node"),
     ],
 )
