@@ -103,7 +103,7 @@ def read_patches(patches: Sequence[Setting], *, joins: bool) -> dict[str, Settin
 
     ``joins`` is false for the first control-plane node. Raises Malformed.
     """
-    settings = {}
+    settings: dict[str, Setting] = {}
     for text, origin in patches:
         with _reading(origin):
             patch = parse_document(text).value or {}
