@@ -41,7 +41,15 @@ from kube_actors.serialization import InputError, Malformed, parse_document, par
 
 _VERSION: Final = "0.33.0"
 """The release of kind whose command line is imitated."""
-_START_ERRORS: Final = (Failed, InvalidConfig, NoFreeBlock, NotReady, OSError, StatusError)
+_START_ERRORS: Final = (
+    Failed,
+    InvalidConfig,
+    Malformed,
+    NoFreeBlock,
+    NotReady,
+    OSError,
+    StatusError,
+)
 
 StartCluster = Callable[
     [dict[str, Any], Callable[[Cluster], None]], AbstractAsyncContextManager[Cluster]

@@ -7,6 +7,7 @@ from typing import Any, Final, Literal
 import attrs
 
 from kube_actors._base.frozen import frozen
+from kube_actors.api import DEFAULT_RELEASE, Release
 from kube_actors.cluster.config.cluster import MASTER_COUNTS, IpFamily
 from kube_actors.cluster.stand_ins.kind import containerd, kubeadm
 from kube_actors.cluster.stand_ins.kind.kubeadm import UNSUPPORTED, Registration, Setting
@@ -94,12 +95,12 @@ class KindConfig:
         shared = {name: each for name, each in first if name.startswith("KubeletConfiguration.")}
         return kubeadm.read_registration(shared | self._settings(index))
 
-    def api_settings(self) -> dict[str, Any]:
+    def api_settings(self, release: Release = DEFAULT_RELEASE) -> dict[str, Any]:
         """Return the fields of ``ApiServerConfig`` that this file sets. Raises Malformed."""
         gates = kubeadm.api_flag("feature-gates", self.feature_gates, "featureGates")
         versions = kubeadm.api_flag("runtime-config", self.runtime_config, "runtimeConfig")
-        kubeadm.read_api_settings(gates)  # Other components get these, whatever a patch says.
-        return kubeadm.read_api_settings(gates | versions | self._settings(self._first))
+        kubeadm.read_api_settings(gates, release)  # Other components get these in any case.
+        return kubeadm.read_api_settings(gates | versions | self._settings(self._first), release)
 
     @property
     def _first(self) -> int:

@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 import attrs
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object
+from kube_actors.api import Kinds, Object, Release
 from kube_actors.cluster.stand_ins.apiserver_flags import read_extra_args
 from kube_actors.cluster.stand_ins.feature_gates import read_feature_gates, read_runtime_config
 from kube_actors.cluster.stand_ins.server import Refused
@@ -158,7 +158,7 @@ def read_registration(settings: Mapping[str, Setting]) -> Registration:
     return Registration(**fields)
 
 
-def read_api_settings(settings: Mapping[str, Setting]) -> dict[str, Any]:
+def read_api_settings(settings: Mapping[str, Setting], release: Release) -> dict[str, Any]:
     """Return values for fields of ``ApiServerConfig``. Raises Malformed."""
     flags = {
         name.removeprefix(_API_FLAG): setting
@@ -167,16 +167,19 @@ def read_api_settings(settings: Mapping[str, Setting]) -> dict[str, Any]:
     }
     fields: dict[str, Any] = {}
     earlier = {}
+    gates, versions = (flags.pop(n, Setting("", "")) for n in ("feature-gates", "runtime-config"))
+    if gates.value or versions.value:
+        with _reading(gates.origin):
+            fields["feature_gates"] = enabled = read_feature_gates(_items(gates.value), release)
+        with _reading(versions.origin):
+            served = read_runtime_config(_items(versions.value), enabled, release).all()
+        metrics = [kind for kind in release.kinds.all() if kind.group == "metrics.k8s.io"]
+        fields["kinds"] = Kinds([*served, *metrics])
     for name, (value, origin) in flags.items():
         with _reading(origin):
-            if name == "feature-gates":
-                fields["feature_gates"] = _gates(value)
-            elif name == "runtime-config":
-                read_runtime_config(_items(value), ())  # A cluster serves every API that it has.
-            else:
-                # Flags can conflict, so each is read together with those before it.
-                earlier[name] = text_of(value)
-                fields |= read_extra_args(earlier)
+            # Flags can conflict, so each is read together with those before it.
+            earlier[name] = text_of(value)
+            fields |= read_extra_args(earlier)
     return fields
 
 

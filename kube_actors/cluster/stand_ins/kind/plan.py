@@ -106,7 +106,7 @@ class KindPlan:
 
     def configure_api(self, cluster: Cluster) -> None:
         """Give the file's settings to the API servers of a cluster that has not started."""
-        settings = self.config.api_settings()
+        settings = self.config.api_settings(cluster.config.release)
         plugins = (*cluster.config.admission_plugins, *settings.get("admission_plugins", ()))
         settings["admission_plugins"] = plugins
         cluster._plan = attrs.evolve(cluster._plan, api_settings=settings)

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from kube_actors.api import release_of
 from kube_actors.cluster import NodeSpec
-from kube_actors.cluster.stand_ins.feature_gates import read_feature_gates
 from kube_actors.cluster.stand_ins.kind.config import read_config
 from kube_actors.cluster.stand_ins.kind.plan import KindPlan
 from kube_actors.serialization import InputError, parse_document
@@ -116,13 +116,18 @@ def test_the_first_control_plane_node_is_initialised_and_the_others_join():
     ]
 
 
-def test_the_feature_gates_of_a_patch_replace_those_of_the_file():
-    gates = "featureGates: {StorageVersionMigrator: true}\n"
-    assert "StorageVersionMigrator" in plan(gates).config.api_settings()["feature_gates"]
-    patched = plan(gates + api_flags("{feature-gates: MaxUnavailableStatefulSet=true}"))
-    assert patched.config.api_settings() == {
-        "feature_gates": read_feature_gates(["MaxUnavailableStatefulSet=true"])
-    }
+def test_gates_start_from_those_of_the_version_and_a_patch_replaces_those_of_the_file():
+    release, gate = release_of("1.34"), "MaxUnavailableStatefulSet"
+    text = "featureGates: {StorageVersionMigrator: true}\n"
+    patched = plan(text + api_flags(f"{{feature-gates: {gate}=true}}")).config.api_settings(release)
+    assert patched["feature_gates"] == release.gates | {gate}
+    assert {*patched["kinds"].all()} == {*release.kinds.all()}
+
+
+def test_a_beta_api_is_served_with_its_gate_and_its_version():
+    text = "featureGates: {ClusterTrustBundle: true}\nruntimeConfig: {api/beta: true}"
+    kinds = plan(text).config.api_settings(release_of("1.36"))["kinds"]
+    assert kinds.by_kind("certificates.k8s.io/v1beta1", "ClusterTrustBundle")
 
 
 @pytest.mark.parametrize(
@@ -130,7 +135,6 @@ def test_the_feature_gates_of_a_patch_replace_those_of_the_file():
     [
         "networking: {podSubnet: '10.1.0.0/16,fd00::/56', serviceSubnet: 10.2.0.0/16}",
         "networking: {apiServerAddress: 0.0.0.0}",
-        "runtimeConfig: {api/alpha: false}",
         containerd(f'[{REGISTRY}]\nconfig_path = "/etc/containerd/certs.d"'),
         containerd(f'[{REGISTRY}.mirrors."localhost:5001"]\nendpoint = ["http://registry:5000"]'),
         patches("{kind: ClusterConfiguration, scheduler: {extraArgs: {bind-address: 0.0.0.0}}}"),
