@@ -5,11 +5,11 @@ import json
 import platform
 import socket
 import subprocess
-import time
 from contextlib import contextmanager
 from urllib.request import ProxyHandler, Request, build_opener
 
 from tests.conformance.images import IMAGES
+from tests.support.polling import pause
 
 _HOST, _PORT = "127.0.0.1", 26500
 ADDRESS = f"{_HOST}:{_PORT}"
@@ -33,7 +33,7 @@ def running_registry(directory):
             while not _is_listening():
                 if process.poll() is not None:
                     raise SystemExit("the registry did not start")
-                time.sleep(0.1)
+                pause()
             yield
         finally:
             process.terminate()
