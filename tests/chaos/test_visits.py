@@ -226,6 +226,7 @@ def test_a_probe_reaches_the_pods_of_a_headless_service(tmp_path):
     fault = {"fault": "pod-kill", "targets": ["pod[app=web]"]}
     code, output = chaos_run(tmp_path, manifests, fault, "--probe=web:80/health", "--recover=15s")
     assert (code, "requests got status 503" in output) == (1, True), output
+    assert "FAILED start of web:80/health before" in output
 
 
 def response(status, header, body=""):

@@ -110,7 +110,7 @@ def waiting_lines(record: Record) -> list[tuple[str, str]]:
         return []
     app, subject = Application.of(record.objects), record.stop.object
     problem = record.stop.problem
-    own = app.services.get(f"service/{subject.partition(':')[0]}", (subject,))
+    own = app.services.get(subject.partition(":")[0], (subject,))
     found = []
     for name in sorted(app.workloads, key=lambda name: name not in own):
         is_probed = name in own and isinstance(problem, RequestsFail)

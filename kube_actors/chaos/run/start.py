@@ -217,7 +217,7 @@ async def _await_services(installation: Installation) -> tuple[set[str], set[str
     installation.update_record(silences=silences, excluded=tuple(plan.excluded_services))
     for (_, probe), silence in silent.items():
         if probe:
-            raise RunStopped(RequestsFail(silence.reason), str(probe), round(waited_s))
+            raise RunStopped(RequestsFail(silence.reason), f"service/{probe}", round(waited_s))
     uneven = {name for name, silence in silences.items() if silence.answering}
     left_out = subjects.left_out | (silences.keys() - uneven)
     plain = [name for name, probe in subjects.services if not probe and name not in left_out]
