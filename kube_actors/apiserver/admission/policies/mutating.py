@@ -194,7 +194,9 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
             return obj
         raise Failed(f"JSON Patch: {why}") from None
     found = validate_structure(kind, made, strict="Strict")
-    wrong = decoding_error(kind, found) or strict_error(kind, found.unknown)
+    wrong = decoding_error(kind, found)
+    if wrong is None and found.unknown:
+        wrong = strict_error(kind, (f'unknown field "{path}"' for path in found.unknown))
     if wrong is not None:
         raise errors.internal(wrong.message)
     return found.obj
