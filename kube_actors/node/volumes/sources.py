@@ -53,7 +53,7 @@ class KeyAndChain:
     """The private key and the certificate chain of a ``podCertificate`` source, as PEM."""
 
     key: bytes = field(repr=False)
-    chain: bytes
+    chain: bytes = field(repr=False)
 
 
 def has_files(volume: dict[str, Any]) -> bool:
