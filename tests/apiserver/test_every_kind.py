@@ -159,7 +159,7 @@ async def changes_status_only_through_its_subresource(w: World, kind: Kind) -> N
     obj = await made(w, kind)
     one = f"{collection(kind)}/{obj['metadata']['name']}"
     condition = {
-        "type": "Tested",
+        "type": "Denied" if kind.kind == "PodCertificateRequest" else "Tested",
         "status": "True",
         "reason": "Testing",
         "message": "",
