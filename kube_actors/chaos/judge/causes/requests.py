@@ -381,6 +381,8 @@ def _rings(links: Mapping[str, Sequence[str]], workloads: Sequence[str]) -> Iter
 
 def stops_all(workload: Workload) -> bool:
     """Check whether a workload's strategy lets all of its pods be unavailable at once."""
+    if workload.kind == "StatefulSet" and workload.replicas == 1:
+        return False  # No strategy could keep its only pod, so the cause is the single replica.
     return workload.strategy.get("type") == "Recreate" or workload.unavailable >= workload.replicas
 
 
