@@ -122,8 +122,9 @@ class ApiServerConfig:
     standalone: bool = False
     """Leave to controllers and add-ons what is otherwise done in advance, as kube-apiserver does.
 
-    That is the default StorageClass, the rules of the aggregated ClusterRoles, and the assumption
-    that the ServiceAccount ``default`` exists. The log of a pod without a node is empty.
+    That is the default StorageClass, the ClusterTrustBundle of the serving CA, the rules of the
+    aggregated ClusterRoles, and the assumption that the ServiceAccount ``default`` exists. The log
+    of a pod without a node is empty.
     """
     authorizes_nodes: bool = True
     """Whether the Node authorizer runs before RBAC."""

@@ -96,21 +96,22 @@ def trust_objects(config: ApiServerConfig) -> list[Object]:
         "requestheader-uid-headers": '["X-Remote-Uid"]',
         "requestheader-username-headers": '["X-Remote-User"]',
     }
+    config_map = {
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "metadata": {"name": AUTHENTICATION, "namespace": "kube-system"},
+        "data": data,
+    }
+    if config.standalone:
+        return [config_map]
     digest = hashlib.sha256(config.authority_pem).hexdigest()[:24]
-    return [
-        {
-            "apiVersion": "v1",
-            "kind": "ConfigMap",
-            "metadata": {"name": AUTHENTICATION, "namespace": "kube-system"},
-            "data": data,
-        },
-        {
-            "apiVersion": "certificates.k8s.io/v1beta1",
-            "kind": "ClusterTrustBundle",
-            "metadata": {"name": f"{_SERVING.replace('/', ':')}:{digest}"},
-            "spec": {"signerName": _SERVING, "trustBundle": data["client-ca-file"]},
-        },
-    ]
+    bundle = {
+        "apiVersion": "certificates.k8s.io/v1beta1",
+        "kind": "ClusterTrustBundle",
+        "metadata": {"name": f"{_SERVING.replace('/', ':')}:{digest}"},
+        "spec": {"signerName": _SERVING, "trustBundle": data["client-ca-file"]},
+    }
+    return [config_map, bundle]
 
 
 def first_service_ip(config: ApiServerConfig) -> str:

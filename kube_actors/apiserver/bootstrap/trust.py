@@ -36,7 +36,7 @@ async def publish_trust(server: Server, *, replace: bool) -> None:
     """
     if not (objects := trust_objects(server.config)):
         return
-    config_map, bundle = objects
+    config_map, *bundles = objects
 
     async def decide(stored: Stored) -> PlannedWrite | None:
         old = stored.decode()
@@ -53,8 +53,8 @@ async def publish_trust(server: Server, *, replace: bool) -> None:
         # If it is deleted or changed meanwhile, that change triggers another pass.
         with suppress(StatusError):
             await change(server, kind, entry.namespace, entry.name, decide)
-    if replace:
-        await _delete_former_bundles(server, bundle)
+    if replace and bundles:
+        await _delete_former_bundles(server, bundles[0])
 
 
 async def _delete_former_bundles(server: Server, current: Object) -> None:

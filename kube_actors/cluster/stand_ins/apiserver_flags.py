@@ -13,7 +13,9 @@ from pathlib import Path
 from typing import Any, Final
 
 import attrs
+from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1
+from cryptography.hazmat.primitives.serialization import Encoding
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Address
@@ -136,9 +138,8 @@ def read_apiserver_flags(
         raise Refused(f"--secure-port takes a port from 1 to 65535, not {port!r}")
     settings: dict[str, Any] = {"advertise_port": int(port), **_admission(flags), **_access(flags)}
     with _reading("client-ca-file"):
-        authority = path.read_bytes() if (path := flags.path("client-ca-file")) else None
+        authority = _read_certificates(path) if (path := flags.path("client-ca-file")) else None
         if authority is not None:
-            KeyPair(authority, b"").certificate()
             settings["authority_pem"] = authority
     for name, read in _SETTINGS.items():
         if name in flags.flags:
@@ -172,6 +173,12 @@ def read_extra_args(arguments: Mapping[str, str]) -> dict[str, Any]:
                 ApiServerConfig(stores=(Address("store/1"),), **settings)  # Validates the value.
     _check_rest(flags.flags)
     return settings
+
+
+def _read_certificates(path: Path) -> bytes:
+    """Return only the certificates of a PEM file, which are published; it may also hold a key."""
+    certificates = x509.load_pem_x509_certificates(path.read_bytes())
+    return b"".join(each.public_bytes(Encoding.PEM) for each in certificates)
 
 
 def _certificate(flags: _Unread) -> KeyPair:

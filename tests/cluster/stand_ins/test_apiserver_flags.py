@@ -7,6 +7,7 @@ import pytest
 
 from kube_actors.api import DEFAULT_RELEASE, Release
 from kube_actors.apiserver import ApiServerConfig, StaticToken
+from kube_actors.apiserver.bootstrap.objects import trust_objects
 from kube_actors.cluster.stand_ins.apiserver_flags import read_apiserver_flags
 from kube_actors.cluster.stand_ins.server import Refused
 from tests.cluster.stand_ins.environment import Environment
@@ -164,3 +165,14 @@ def test_every_default_admission_plugin_of_the_real_server_can_be_enabled(suite)
     plugins.remove("ServiceAccount")
     flags = read(suite, f"--enable-admission-plugins={','.join(plugins)}")
     assert len(flags.settings["admission_plugins"]) > 20
+
+
+def test_a_private_key_in_the_file_of_client_authorities_is_not_published(suite):
+    certificate = (suite.directory / "apiserver.crt").read_text()
+    key = (suite.directory / "apiserver.key").read_text()
+    (suite.directory / "both.pem").write_text(certificate + key)
+    settings = read(suite, "--client-ca-file=both.pem").settings
+    config = ApiServerConfig(stores=("store/1",), standalone=True, **settings)
+    # The certificate is no CA's, so a ClusterTrustBundle of it would be invalid.
+    (config_map,) = trust_objects(config)
+    assert config_map["data"]["client-ca-file"] == certificate
