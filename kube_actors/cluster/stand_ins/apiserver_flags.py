@@ -176,7 +176,7 @@ def read_extra_args(arguments: Mapping[str, str]) -> dict[str, Any]:
 
 
 def _read_certificates(path: Path) -> bytes:
-    """Return only the certificates of a PEM file, which are published; it may also hold a key."""
+    """Read the certificates of a PEM file, and drop any private key so that it is not published."""
     certificates = x509.load_pem_x509_certificates(path.read_bytes())
     return b"".join(each.public_bytes(Encoding.PEM) for each in certificates)
 
