@@ -37,6 +37,11 @@ SUBRESOURCES: dict[str, tuple[str, str, str, tuple[str, ...]]] = {
 }
 
 # Resources whose DELETE returns the deleted object instead of a Status.
+STATUS_KEEPS_METADATA = {
+    *("APIService", "CSINode", "DeviceTaintRule", "FlowSchema", "PodCertificateRequest"),
+    *("PriorityLevelConfiguration", "ResourceClaim", "ServiceCIDR", "StorageVersionMigration"),
+    *("ValidatingAdmissionPolicy", "VolumeAttachment"),
+}
 ANSWERS_DELETED = {
     "": frozenset(
         (

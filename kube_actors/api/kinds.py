@@ -20,6 +20,16 @@ Object = dict[str, Any]
 
 # The package of a group's types in the published schemas, if it is not the first label of the group
 # name.
+CORE_EVENT_FIELDS = {
+    "note": "message",
+    "regarding": "involvedObject",
+    "reportingController": "reportingComponent",
+    "deprecatedSource": "source",
+    "deprecatedFirstTimestamp": "firstTimestamp",
+    "deprecatedLastTimestamp": "lastTimestamp",
+    "deprecatedCount": "count",
+}
+"""The fields of an Event of events.k8s.io that have another name in the core group."""
 _PACKAGES = {
     "": "io.k8s.api.core",
     "apiextensions.k8s.io": "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions",
@@ -184,6 +194,11 @@ class Kind:
     def has_status(self) -> bool:
         """True if the kind has a status subresource."""
         return "status" in self.subresources
+
+    @property
+    def status_keeps_metadata(self) -> bool:
+        """True if a write to the status subresource cannot change any metadata."""
+        return self.definition is not None or self.kind in kinds_builtin.STATUS_KEEPS_METADATA
 
     @property
     def answers_deleted(self) -> bool:

@@ -18,7 +18,7 @@ from kube_actors.apiserver.output.warnings import recorded
 from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, Request, User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target
-from kube_actors.apiserver.transaction import KindChanged, Stored, unchanged
+from kube_actors.apiserver.transaction import KindChanged, PlannedWrite, Stored, change, unchanged
 from kube_actors.apiserver.worker_thread import is_heavy
 from kube_actors.store.messages import Compare
 
@@ -164,8 +164,19 @@ class Call:
         if self.conversion is not None:
             return await self.conversion.to_stored(obj)
         return await self.aside(
-            lambda: encode_value(to_stored(self.kind, self.storage, obj)), stored
+            lambda: encode_value(to_stored(self.kind, self.storage, obj, stored)), stored
         )
+
+    async def change(self, decide: Callable[[Stored], Awaitable[PlannedWrite | None]]) -> Stored:
+        """Run ``transaction.change`` on the target; only the last attempt's warnings stay."""
+        earlier = list(self.warnings)
+
+        def attempt(stored: Stored) -> Awaitable[PlannedWrite | None]:
+            self.warnings[:] = earlier
+            return decide(stored)
+
+        where = (self.server, self.storage, self.namespace, self.name)
+        return await change(*where, attempt, dry_run=self.dry_run)
 
     def answer(self, stored: Stored, status: int = 200) -> ApiServerResponse:
         """Return a response with one stored object in the requested format."""

@@ -104,8 +104,8 @@ async def test_a_scale_is_applied_as_an_object_of_its_own() -> None:
         assert (await apply(w, f"{path}/scale", scale, "scaler", force="true")).status == 200
         found = await w.ok("GET", path)
         assert found["spec"]["replicas"] == 3
-        assert managers(found) == [("one", "Apply", ""), ("scaler", "Apply", "scale")]
-        assert "f:replicas" not in found["metadata"]["managedFields"][0]["fieldsV1"]["f:spec"]
+        assert managers(found) == [("scaler", "Apply", "scale"), ("one", "Apply", "")]
+        assert "f:replicas" not in found["metadata"]["managedFields"][1]["fieldsV1"]["f:spec"]
         again = await apply(w, f"{path}/scale", scale, "scaler")
         assert again.body["metadata"]["resourceVersion"] == found["metadata"]["resourceVersion"]
 

@@ -214,7 +214,7 @@ async def test_a_deletion_that_is_dry_in_its_body_deletes_nothing() -> None:
 
 IMMUTABLE: list[Any] = [
     ("deployments", {"spec": {"selector": {"matchLabels": {"a": "b"}}}}, "spec.selector"),
-    ("statefulsets", {"spec": {"serviceName": "other"}}, "spec"),
+    ("statefulsets", {"spec": {"serviceName": "other"}}, "spec.serviceName"),
     ("jobs", {"spec": {"completions": 3}}, "spec.completions"),
     ("pods", {"spec": {"nodeName": "n1"}}, "spec"),
     ("services", {"spec": {"clusterIP": "127.96.0.99"}}, "spec.clusterIPs[0]"),

@@ -65,7 +65,7 @@ def _below_list(shape: Shape, elements: list[Any], whole: bool, member: bool) ->
     made: Fields = {SELF: LEAF} if member else {}
     item, size = shape.item or ANY, len(made) + len(elements)
     for step, element in zip(steps_of(shape, elements), elements, strict=True):
-        atom = item.form is Form.LEAF or type(element) is not dict
+        atom = item.form is Form.LEAF or type(element) is not dict or not element
         made[step] = LEAF if atom else _below(item, element, whole, True)
     if len(made) < size:
         # Elements with the same key count as one atomic value.

@@ -7,7 +7,8 @@ replicas field, and changes to them are written back. Source: apimachinery's ``s
 from collections.abc import Sequence
 from typing import Any
 
-from kube_actors.api.apply.fields import LEAF, Path, difference, has, only
+from kube_actors.api.apply.fields import Path, difference, has, only
+from kube_actors.api.apply.managers import stored_entries, to_objects
 from kube_actors.api.kinds import Kind, subresource_kind
 
 Entry = dict[str, Any]
@@ -49,11 +50,11 @@ def of_workload(
         fields = entry["fieldsV1"]
         if has(fields, path) and holders.pop(_name(entry), None) is None:
             fields = difference(fields, held)
-        if fields != LEAF:
-            made.append({**entry, "fieldsV1": fields})
-    version = kind.api_version
-    new = ({**entry, "apiVersion": version, "fieldsV1": held} for entry in holders.values())
-    return [*made, *new]
+        made.append({**entry, "fieldsV1": fields})
+    # As in Kubernetes, an entry that is new to the workload has no time.
+    new = {"apiVersion": kind.api_version, "fieldsV1": held, "time": ""}
+    made += (entry | new for entry in holders.values())
+    return to_objects(stored_entries(made))
 
 
 def _path(fields: Sequence[str]) -> Path:

@@ -167,7 +167,8 @@ class Shape:
         if field == "protocol":
             return "TCP"
         # A field that Go always serializes cannot be missing, only zero.
-        if field in self._schema.get("required", ()) or self._name == _REFERENCE:
+        always = {*self._schema.get("required", ()), *zeros().get(self._name, Zeros()).written}
+        if field in always or self._name == _REFERENCE:
             return 0 if schema.get("type") == "integer" else ""
         return None
 
@@ -184,12 +185,11 @@ class Shape:
     def born(self) -> Object:
         """Return the JSON that Go would serialize for an empty struct of this schema."""
         made: Object = {}
-        required = self._schema.get("required", ())
-        always = zeros().get(self._name, Zeros()).always
+        go = zeros().get(self._name, Zeros())
         for name, shape in self.fields.items():
-            if name in always and shape.fields:
+            if name in go.always and shape.fields:
                 made[name] = shape.born()
-            elif name in required:
+            elif name in go.written:
                 made[name] = {"string": "", "numeric": 0, "boolean": False}.get(shape.type)
         return made
 
@@ -217,7 +217,7 @@ def _shape(schema: Schema) -> Shape:
     name = schema.get("$ref")
     if not isinstance(name, str):
         return Shape(schema)
-    merges = schema.get("x-kubernetes-map-type")
+    merges = "atomic" if name.endswith(".RawExtension") else schema.get("x-kubernetes-map-type")
     if merges is None:
         return _named(name)
     return Shape({**definitions()[name], "x-kubernetes-map-type": merges}, name)

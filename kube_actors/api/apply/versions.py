@@ -29,6 +29,7 @@ _STATUS_KEEPS: dict[tuple[str, str], Fields] = {
     ("", "Pod"): {"f:deletionTimestamp": LEAF, "f:ownerReferences": LEAF},
     ("apps", "Deployment"): {"f:labels": LEAF},
 }
+_REQUEST_STATUS_KEEPS = {"status": "f:conditions", "approval": "f:certificate"}
 
 
 def reset_fields(kind: Kind, subresource: str) -> Fields:
@@ -37,11 +38,14 @@ def reset_fields(kind: Kind, subresource: str) -> Fields:
     Such a write does not take ownership of them. Source: ``GetResetFields`` of the registry's
     strategies.
     """
-    if subresource in ("status", "approval"):
-        if kind.definition is not None or kind.group == "apiregistration.k8s.io":
+    if kind.group_resource == "certificatesigningrequests.certificates.k8s.io":
+        kept = _REQUEST_STATUS_KEEPS.get(subresource)
+        return union(_SPEC, only(("f:status", kept)) if kept else _STATUS)
+    if subresource == "status":
+        if kind.status_keeps_metadata:
             return union(_SPEC, _METADATA)
-        kept = _STATUS_KEEPS.get((kind.group, kind.kind))
-        return union(_SPEC, {"f:metadata": kept}) if kept else _SPEC
+        metadata = _STATUS_KEEPS.get((kind.group, kind.kind))
+        return union(_SPEC, {"f:metadata": metadata}) if metadata else _SPEC
     return _STATUS if kind.has_status else LEAF
 
 

@@ -169,16 +169,16 @@ def _unusable(kind: Kind, obj: Object, what: str, why: str) -> StatusError:
 
 def is_same(kind: Kind, old: Object, new: Object) -> bool:
     """Check whether a write is a no-op, ignoring the timestamps in ``managedFields``."""
-    before, after = old["metadata"].get(MANAGED) or [], new["metadata"].get(MANAGED) or []
-    if len(before) != len(after):
-        return False
-    for left, right in zip(before, after, strict=True):
-        if left is not right and {**left, "time": ""} != {**right, "time": ""}:
-            return False
-    if {**old, "metadata": None} != {**new, "metadata": None}:
+    if {**old, "metadata": None} != {**new, "metadata": None} or _untimed(old) != _untimed(new):
         return False
     old, new = _bare(old), _bare(new)
     return old == new and (not shape_of(kind).loose or same(old, new))
+
+
+def _untimed(obj: Object) -> dict[tuple[str, ...], Fields]:
+    """Return each manager's fields, without the times and the order that follows from them."""
+    entries = stored_entries(obj["metadata"].get(MANAGED) or ())
+    return {(*each.key, each.api_version): each.fields for each in entries}
 
 
 def _bare(obj: Object) -> Object:

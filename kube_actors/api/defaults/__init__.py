@@ -13,11 +13,13 @@ from kube_actors.api.defaults.flow_control import (
     flow_control_objects,
 )
 from kube_actors.api.defaults.rules import apply_defaults, default_status
+from kube_actors.api.defaults.workloads import TEMPLATE_GENERATION
 
 __all__ = [
     "AUTO_UPDATE",
     "EXEMPT",
     "MANDATORY",
+    "TEMPLATE_GENERATION",
     "apply_defaults",
     "default_status",
     "flow_control_objects",

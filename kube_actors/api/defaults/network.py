@@ -32,19 +32,12 @@ def _affinity(spec: Tree) -> Tree:
     return spec
 
 
-def _same_cluster_ips(spec: Tree) -> Tree:
-    if spec.get("clusterIP") and not spec.get("clusterIPs"):
-        return {**spec, "clusterIPs": [spec["clusterIP"]]}
-    return spec
-
-
 def _service_spec(spec: Tree) -> Tree:
     spec = filled(spec, {"type": "ClusterIP", "sessionAffinity": "None"})
     spec = edited_each(_affinity(spec), "ports", _service_port)
     outside = spec["type"] in {"NodePort", "LoadBalancer"}
     if outside or (spec["type"] == "ClusterIP" and spec.get("externalIPs")):
         spec = filled(spec, {"externalTrafficPolicy": "Cluster"})
-    spec = _same_cluster_ips(spec)
     if spec["type"] != "ExternalName":
         spec = filled(spec, {"internalTrafficPolicy": "Cluster"})
     if spec["type"] == "LoadBalancer":

@@ -7,7 +7,6 @@ so that a new default never changes stored templates.
 from collections.abc import Mapping
 from typing import Any
 
-from kube_actors.api.amounts import of_pod, pod_amounts
 from kube_actors.api.containers import CONTAINER_LISTS
 from kube_actors.api.copy_on_write import (
     Tree,
@@ -197,30 +196,6 @@ def _addresses(status: Tree) -> Tree:
     return filled(status, {"podIP": every[0]["ip"]}) if every else status
 
 
-def _whole_requests(spec: Tree) -> Tree:
-    """Default pod-level requests, if there are limits, to the containers' total or else the limits.
-
-    Unset pod-level hugepage limits default to the containers' total.
-    """
-    whole = spec.get("resources") or {}
-    if not whole:
-        return spec
-    inside = dropped(spec, "resources")
-    pages = {
-        name: str(amount)
-        for name, amount in pod_amounts(inside, "limits").items()
-        if name.startswith("hugepages-") and name not in (whole.get("requests") or {})
-    }
-    if pages:
-        whole = replaced(whole, "limits", filled(whole.get("limits") or {}, pages))
-    if not whole.get("limits"):
-        return spec
-    summed = pod_amounts(inside, "requests")
-    wanted = {**whole["limits"], **{name: str(amount) for name, amount in summed.items()}}
-    requests = filled(whole.get("requests") or {}, {n: wanted[n] for n in wanted if of_pod(n)})
-    return replaced(spec, "resources", replaced(whole, "requests", requests)) if requests else spec
-
-
 def pod(tree: Tree) -> Tree:
     """Apply a Pod's defaults, including the few that a pod template does not get."""
     spec = tree.get("spec")
@@ -228,7 +203,6 @@ def pod(tree: Tree) -> Tree:
         new = pod_spec(spec)
         for name in ("containers", "initContainers"):
             new = edited_each(new, name, _requests_from_limits)
-        new = _whole_requests(new)
         if new["terminationGracePeriodSeconds"] < 0:
             new = {**new, "terminationGracePeriodSeconds": 1}
         if "enableServiceLinks" not in new:

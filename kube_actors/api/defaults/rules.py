@@ -32,7 +32,7 @@ _RULES: dict[tuple[str, str], Edit] = {
     ("apps/v1", "Deployment"): _in_spec(workloads.deployment_spec),
     ("apps/v1", "ReplicaSet"): workloads.replica_set,
     ("apps/v1", "StatefulSet"): _in_spec(workloads.stateful_set_spec),
-    ("apps/v1", "DaemonSet"): _in_spec(workloads.daemon_set_spec),
+    ("apps/v1", "DaemonSet"): workloads.daemon_set,
     ("batch/v1", "Job"): workloads.job,
     ("batch/v1", "CronJob"): _in_spec(workloads.cron_job_spec),
     ("autoscaling/v2", "HorizontalPodAutoscaler"): _in_spec(workloads.autoscaler_spec),

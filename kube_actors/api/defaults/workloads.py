@@ -180,6 +180,7 @@ _SCALE_UP = {
         {"type": "Percent", "value": 100, "periodSeconds": 15},
     ],
 }
+TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 _SCALE_DOWN = {
     "selectPolicy": "Max",
     "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}],
@@ -201,6 +202,14 @@ def autoscaler_spec(spec: Tree) -> Tree:
     if not spec.get("metrics"):
         spec = {**spec, "metrics": [_CPU_METRIC]}
     return edited(spec, "behavior", _behavior)
+
+
+def daemon_set(tree: Tree) -> Tree:
+    """Default a DaemonSet. Its creator owns the annotation whose value the API server then sets."""
+    metadata = tree.get("metadata") or {}
+    annotations = filled(metadata.get("annotations") or {}, {TEMPLATE_GENERATION: "0"})
+    tree = replaced(tree, "metadata", replaced(metadata, "annotations", annotations))
+    return edited(tree, "spec", daemon_set_spec)
 
 
 def autoscaler_v1(tree: Tree) -> Tree:

@@ -1,7 +1,17 @@
 """Registry strategy for pods: initial status, and updates through subresources."""
 
-from kube_actors.api.amounts import quality_of_service
-from kube_actors.api.copy_on_write import Tree, edited, edited_at, edited_each, filled, replaced
+from kube_actors.api.amounts import greatest, of_pod, pod_amounts, quality_of_service, read_amounts
+from kube_actors.api.containers import containers_of
+from kube_actors.api.copy_on_write import (
+    Tree,
+    dropped,
+    edited,
+    edited_at,
+    edited_each,
+    filled,
+    only,
+    replaced,
+)
 from kube_actors.api.kinds import Object
 from kube_actors.api.validation import APP_ARMOR, profile_of
 
@@ -11,11 +21,37 @@ _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 def fresh(pod: Object) -> Object:
     """Set a new pod's initial status, and merge its ``matchLabelKeys`` into the selectors."""
+    pod = edited(pod, "spec", _with_pod_level_defaults)
     status = {"phase": "Pending", "qosClass": quality_of_service(pod)}
     spec = _with_label_keys(pod["spec"], pod["metadata"].get("labels") or {})
     if (notes := pod["metadata"].get("annotations")) and spec.get("os") != {"name": "windows"}:
         spec = _with_app_armor(spec, notes)
     return _with_gated_condition({**pod, "spec": spec, "status": status})
+
+
+def _with_pod_level_defaults(spec: Tree) -> Tree:
+    """Complete a pod's own requests and limits, if it has any, from those of its containers.
+
+    This follows admission, which may add containers. Source: ``DefaultPodLevelResources``.
+    """
+    given = spec.get("resources") or {}
+    requests, limits = read_amounts(given.get("requests")), read_amounts(given.get("limits"))
+    if not requests and not limits:
+        return spec
+    requested = pod_amounts(dropped(spec, "resources"), "requests")
+    limited = pod_amounts(dropped(spec, "resources"), "limits")
+    pages = [name for name in limited if name.startswith("hugepages-") and name not in requests]
+    limits = {name: limited[name] for name in pages} | limits
+    from_limits = {name: amount for name, amount in limits.items() if of_pod(name)}
+    requests = from_limits | only(requested, "cpu", "memory") | requests
+    for name in filter(of_pod, requests):
+        if all(name in each["resources"].get("limits", ()) for each in containers_of(spec)):
+            limits = only(greatest(limited, requests), name) | limits
+    sides = {"requests": requests, "limits": limits}
+    for side, amounts in sides.items():
+        if texts := {name: str(amount) for name, amount in amounts.items()}:
+            given = {**given, side: filled(given.get(side) or {}, texts)}
+    return {**spec, "resources": given}
 
 
 def _with_app_armor(spec: Tree, notes: dict[str, str]) -> Tree:
@@ -92,7 +128,11 @@ def only_resources(new: Object, old: Object) -> Object:
             return new
         merged = [_resized(one, other) for one, other in zip(before, after, strict=True)]
         spec = replaced(spec, name, merged) if merged else spec
-    return {**old, "metadata": new["metadata"], "spec": _resized(spec, new_spec)}
+    return {
+        **old,
+        "metadata": new["metadata"],
+        "spec": _with_pod_level_defaults(_resized(spec, new_spec)),
+    }
 
 
 def _resized(before: Tree, after: Tree) -> Tree:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 from kube_actors.api.copy_on_write import Tree, dropped, edited, edited_each, filled, only, replaced
-from kube_actors.api.defaults import default_status
+from kube_actors.api.defaults import TEMPLATE_GENERATION, default_status
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.names import decimal_of
 from kube_actors.api.releases import DEFAULT_RELEASE
@@ -52,23 +52,11 @@ _COUNTED_FIELDS: dict[str, tuple[str, ...]] = {
 }
 
 
-_TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
+_PHASE_TIME = "lastPhaseTransitionTime"
 _SOURCES = (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
 
-# Kinds whose status subresource cannot change labels, or any metadata.
+# Kinds whose status subresource cannot change labels.
 _LABELS_KEPT = {("apps", "Deployment")}
-_METADATA_KEPT = {
-    ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy"),
-    ("apiregistration.k8s.io", "APIService"),
-    ("certificates.k8s.io", "PodCertificateRequest"),
-    ("flowcontrol.apiserver.k8s.io", "FlowSchema"),
-    ("flowcontrol.apiserver.k8s.io", "PriorityLevelConfiguration"),
-    ("networking.k8s.io", "ServiceCIDR"),
-    ("resource.k8s.io", "DeviceTaintRule"),
-    ("resource.k8s.io", "ResourceClaim"),
-    ("storage.k8s.io", "CSINode"),
-    ("storage.k8s.io", "VolumeAttachment"),
-}
 LOCALLY_AVAILABLE = ("True", "Local", "Local APIServices are always available")
 """Status, reason and message of the condition ``Available`` of an APIService without a Service."""
 
@@ -172,10 +160,10 @@ def _template_generation(new: Object, old: Object | None = None) -> Object:
     """Count changes to a DaemonSet's template in the template generation annotation."""
     count = 1
     if old is not None:
-        annotation = (old["metadata"].get("annotations") or {}).get(_TEMPLATE_GENERATION, "")
+        annotation = (old["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION, "")
         changed = new["spec"]["template"] != old["spec"]["template"]
         count = (decimal_of(annotation) or 1) + changed
-    notes = {**(new["metadata"].get("annotations") or {}), _TEMPLATE_GENERATION: str(count)}
+    notes = {**(new["metadata"].get("annotations") or {}), TEMPLATE_GENERATION: str(count)}
     return {**new, "metadata": {**new["metadata"], "annotations": notes}}
 
 
@@ -190,6 +178,19 @@ def _data_sources(new: Object, old: Object | None = None) -> Object:
     if "dataSourceRef" not in spec and (source.get("apiGroup", ""), source["kind"]) not in _SOURCES:
         return {**new, "spec": dropped(spec, "dataSource")}
     return {**new, "spec": filled(spec, {"dataSource": source, "dataSourceRef": source})}
+
+
+def _dated_phase(volume: Object, timestamp: str | None, before: Tree) -> Object:
+    """Set a PersistentVolume's ``lastPhaseTransitionTime``, unless the writer has set a new one."""
+    status, earlier = volume["status"], before.get(_PHASE_TIME)
+    if status.get(_PHASE_TIME, earlier) != earlier:
+        return volume
+    since = earlier if status.get("phase") == before.get("phase") else timestamp
+    return {**volume, "status": {**status, _PHASE_TIME: since}} if since else volume
+
+
+def _fresh_volume(obj: Object) -> Object:
+    return _dated_phase(obj, obj["metadata"].get("creationTimestamp"), {})
 
 
 def _secret_names(new: Object, old: Object | None = None) -> Object:
@@ -207,6 +208,7 @@ def _available_if_local(obj: Object) -> Object:
 
 _CREATE: dict[tuple[str, str], Callable[[Object], Object]] = {
     ("", "Service"): with_families,
+    ("", "PersistentVolume"): _fresh_volume,
     ("", "PersistentVolumeClaim"): _data_sources,
     ("", "ServiceAccount"): _secret_names,
     ("apps", "DaemonSet"): _template_generation,
@@ -224,6 +226,7 @@ def prepare_for_update(
     old: Object,
     subresource: str = "",
     gates: Collection[str] = DEFAULT_RELEASE.gates,
+    timestamp: str | None = None,
 ) -> Object:
     """Prepare an updated object for validation, given the stored object ``old``.
 
@@ -233,7 +236,13 @@ def prepare_for_update(
     """
     new = replaced(new, "metadata", _kept_metadata(new, old, subresource))
     if subresource == "status":
-        return _status_update(kind, new, old)
+        new = _status_update(kind, new, old)
+        match kind.group, kind.kind:
+            case "", "PersistentVolume":
+                return _dated_phase(new, timestamp, old.get("status") or {})
+            case "apps", "DaemonSet":
+                return _template_generation(new, old)
+        return new
     if subresource == "approval":
         new_status, status = new.get("status") or {}, old.get("status") or {}
         merged = {**status, "conditions": new_status.get("conditions", [])}
@@ -243,6 +252,9 @@ def prepare_for_update(
         kept = dropped(old.get("spec") or {}, "finalizers")
         spec = {**kept, **only(new.get("spec") or {}, "finalizers")}
         return {**old, "metadata": new["metadata"], "spec": spec}
+    if kind.group_resource == "pods" and "resources" in old.get("spec", ()):
+        # A client that does not know pod-level resources leaves them out.
+        new = {**new, "spec": filled(new["spec"], only(old["spec"], "resources"))}
     if subresource == "ephemeralcontainers":
         new = strategy_pods.only_ephemeral_containers(new, old)
     elif subresource == "resize":
@@ -280,7 +292,7 @@ def _status_update(kind: Kind, new: Object, old: Object) -> Object:
         status = filled(default_status(kind, status or {}), kept)
     result = {**old, "apiVersion": new.get("apiVersion", old.get("apiVersion"))}
     result["metadata"] = new["metadata"]
-    if kind.definition is not None or (kind.group, kind.kind) in _METADATA_KEPT:
+    if kind.status_keeps_metadata:
         result["metadata"] = {**old["metadata"], **only(new["metadata"], "managedFields")}
     elif (kind.group, kind.kind) in _LABELS_KEPT:
         others = dropped(new["metadata"], "labels")

@@ -6,16 +6,22 @@ from kube_actors.api.validation import is_exposed
 
 
 def with_families(new: Object) -> Object:
-    """Fill in a Service's ``ipFamilies`` and ``ipFamilyPolicy``.
+    """Fill in a Service's ``clusterIPs``, ``ipFamilies`` and ``ipFamilyPolicy``.
 
     This is separate from defaulting, because an update that omits them keeps the old values.
     """
-    spec = new.get("spec") or {}
+    spec = _with_cluster_ips(new.get("spec") or {})
     if spec.get("type") == "ExternalName":
         # The policy is unused here; an invalid value is left for validation to reject.
         known = spec.get("internalTrafficPolicy") in ("Cluster", "Local")
-        return replaced(new, "spec", dropped(spec, "internalTrafficPolicy")) if known else new
+        return replaced(new, "spec", dropped(spec, "internalTrafficPolicy") if known else spec)
     return replaced(new, "spec", _ip_families(spec))
+
+
+def _with_cluster_ips(spec: Tree) -> Tree:
+    if spec.get("clusterIP") and not spec.get("clusterIPs"):
+        return {**spec, "clusterIPs": [spec["clusterIP"]]}
+    return spec
 
 
 def _ip_families(spec: Tree) -> Tree:
@@ -36,7 +42,7 @@ def kept_allocations(new: Object, old: Object) -> Object:
 
     Those that the updated Service no longer needs are dropped.
     """
-    spec, before = new.get("spec") or {}, old.get("spec") or {}
+    spec, before = _with_cluster_ips(new.get("spec") or {}), old.get("spec") or {}
     spec = _without_fields_of_old_type(spec, before)
     new = replaced(new, "spec", spec)
     if spec.get("type") != "LoadBalancer":
@@ -50,8 +56,6 @@ def kept_allocations(new: Object, old: Object) -> Object:
     elif spec.get("clusterIPs") == before.get("clusterIPs") and "clusterIP" in before:
         # A single-stack client sets only clusterIP, so update clusterIPs to match.
         spec = {**spec, "clusterIPs": [spec["clusterIP"], *(before.get("clusterIPs") or [])[1:]]}
-    elif spec.get("clusterIP") and not spec.get("clusterIPs"):
-        spec = {**spec, "clusterIPs": [spec["clusterIP"]]}
     if spec.get("ipFamilyPolicy") == "SingleStack" != before.get("ipFamilyPolicy"):
         # To drop the second family, a client need only change the policy.
         for name in ("clusterIPs", "ipFamilies"):

@@ -36,7 +36,7 @@ def policy_rule(rule: Tree, path: str, *, namespaced: bool) -> Causes:
     Source: Kubernetes' ``ValidatePolicyRule``.
     """
     if not rule.get("verbs"):
-        yield Cause.required(f"{path}.verbs", "verbs must contain at least one value")
+        yield Cause.required(f"{path}.verbs")
     urls = rule.get("nonResourceURLs") or []
     if urls:
         if namespaced:
@@ -96,12 +96,6 @@ def _subject(subject: Tree, path: str, cluster_wide: bool) -> Causes:
             yield Cause.not_supported(f"{path}.apiGroup", group, (GROUP,))
     else:
         yield Cause.not_supported(f"{path}.kind", kind, ("ServiceAccount", "User", "Group"))
-
-
-def binding_update(new: Tree, old: Tree) -> Causes:
-    """Reject a changed ``roleRef``: an update must not grant access to another role."""
-    if new.get("roleRef") != old.get("roleRef"):
-        yield Cause.invalid("roleRef", new.get("roleRef"), "cannot change roleRef")
 
 
 def access_review(obj: Tree, *, local: bool) -> Causes:

@@ -58,8 +58,8 @@ def node_update(new: Tree, old: Tree) -> Causes:
         detail = 'node updates may not change podCIDR except from "" to valid'
         yield Cause.forbidden("spec.podCIDRs", detail)
     if before.get("providerID") and before["providerID"] != spec.get("providerID"):
-        detail = 'node updates may not change providerID except from "" to valid'
-        yield Cause.forbidden("spec.providerID", detail)
+        change = "modified" if spec.get("providerID") else "cleared"
+        yield Cause.invalid("spec.providerID", None, f"field cannot be {change} once set")
     if spec.get("externalID") != before.get("externalID"):
         yield Cause.forbidden("spec.externalID", "may not be updated")
 
@@ -110,32 +110,17 @@ def lease(obj: Tree) -> Causes:
     yield from not_negative(spec, "leaseTransitions", "spec")
 
 
-def event(obj: Tree) -> Causes:
-    """Validate a core/v1 Event: its namespace must match that of its involved object.
-
-    Source: Kubernetes' ``ValidateEvent``.
-    """
-    involved = obj.get("involvedObject") or {}
-    space, own = involved.get("namespace") or "", obj["metadata"].get("namespace") or ""
-    # Events about cluster-scoped objects belong in "default" or "kube-system".
-    if (space or "default") != own and (space or own != "kube-system"):
-        detail = "does not match event.namespace"
-        yield Cause.invalid("involvedObject.namespace", space, detail)
-    yield from not_negative(obj, "count", "event")
-
-
 def runtime_class(obj: Tree) -> Causes:
     """Validate a RuntimeClass: its handler (a DNS label), overhead and scheduling.
 
     Source: Kubernetes' ``ValidateRuntimeClass``.
     """
-    handler = obj.get("handler") or ""
-    yield from named(handler, "handler", names.dns1123_label)
+    yield from named(obj.get("handler"), "handler", names.dns1123_label, required=True)
     yield from resources({"limits": (obj.get("overhead") or {}).get("podFixed")}, "overhead")
     scheduling = obj.get("scheduling") or {}
     yield from labels(scheduling.get("nodeSelector") or {}, "scheduling.nodeSelector")
     tolerated = scheduling.get("tolerations") or []
-    yield from tolerations(tolerated, "scheduling.tolerations.tolerations")
+    yield from tolerations(tolerated, "scheduling.tolerations")
     for index in repeated(tuple(each.get(key) for key in _TOLERATED) for each in tolerated):
         yield Cause.duplicate(f"scheduling.tolerations[{index}]", tolerated[index])
 

@@ -2,6 +2,7 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.validation.numbers import (
     driver_name,
     each_at,
@@ -11,6 +12,7 @@ from kube_actors.api.validation.numbers import (
     one_of,
     quantity,
     repeated,
+    required,
     spec_of,
     unchanged,
     unseen,
@@ -68,22 +70,18 @@ def csi_node_update(new: Tree, old: Tree) -> Causes:
     Source: Kubernetes' ``ValidateCSINodeUpdate``.
     """
     before = {each["name"]: each for each in spec_of(old).get("drivers") or ()}
-    for index, driver in enumerate(spec_of(new).get("drivers") or ()):
-        for key in ("nodeID", "topologyKeys") if driver["name"] in before else ():
-            yield from unchanged(
-                driver.get(key), before[driver["name"]].get(key), f"spec.drivers[{index}].{key}"
-            )
+    for driver in spec_of(new).get("drivers") or ():
+        earlier = dropped(before.get(driver["name"], driver), "allocatable")
+        yield from unchanged(dropped(driver, "allocatable"), earlier, "spec.drivers")
 
 
 def storage_capacity(obj: Tree) -> Causes:
-    """Validate a CSIStorageCapacity: a valid class name and non-negative quantities.
+    """Validate a CSIStorageCapacity: a valid class name and a non-negative capacity.
 
     Source: Kubernetes' ``ValidateCSIStorageCapacity``.
     """
     yield from named(obj.get("storageClassName") or "", "storageClassName", names.dns1123_subdomain)
-    for key in ("capacity", "maximumVolumeSize"):
-        if obj.get(key) is not None:
-            yield from quantity(obj[key], key)
+    yield from quantity(obj.get("capacity", 0), "capacity")
 
 
 def attachment(obj: Tree) -> Causes:
@@ -106,8 +104,10 @@ def attachment(obj: Tree) -> Causes:
 
 
 def attributes_class(obj: Tree) -> Causes:
-    """Validate a VolumeAttributesClass's driver name (``ValidateVolumeAttributesClass``)."""
-    yield from driver_name(obj.get("driverName") or "", "driverName")
+    """Validate a VolumeAttributesClass (``ValidateVolumeAttributesClass``)."""
+    driver = obj.get("driverName", "").lower()
+    yield from named(driver, "driverName", names.qualified_name, required=True)
+    yield from required(obj, ("parameters",), "", "must contain at least one key/value pair")
 
 
 def attributes_class_update(new: Tree, old: Tree) -> Causes:

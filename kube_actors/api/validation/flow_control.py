@@ -7,7 +7,7 @@ from kube_actors.api import names
 from kube_actors.api.builtin_kinds import ALL_VERBS
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.defaults import EXEMPT, MANDATORY, flow_control_objects
-from kube_actors.api.validation.numbers import named, wildcard_list
+from kube_actors.api.validation.numbers import named, one_of, wildcard_list
 
 _VERBS = tuple(sorted((*ALL_VERBS, "proxy")))
 _PRECEDENCE_MAX = 10_000
@@ -150,7 +150,7 @@ def priority_level(obj: Tree) -> Causes:
         detail = "type must be 'Exempt' if and only if name is 'exempt'"
         yield Cause.invalid("spec.type", kind, detail)
     if kind not in ("Exempt", "Limited"):
-        yield Cause.not_supported("spec.type", kind, ("Exempt", "Limited"))
+        yield from one_of(spec, "type", "spec", ("Exempt", "Limited"), required=True)
     elif kind == "Exempt":
         if limited is not None:
             yield Cause.forbidden("spec.limited", "must be nil if the type is not Limited")
@@ -180,7 +180,7 @@ def _shares(spec: Tree, path: str) -> Causes:
 def _response(response: Tree, path: str) -> Causes:
     kind, queuing = response.get("type") or "", response.get("queuing")
     if kind not in ("Queue", "Reject"):
-        yield Cause.not_supported(f"{path}.type", kind, ("Queue", "Reject"))
+        yield from one_of(response, "type", path, ("Queue", "Reject"), required=True)
     elif kind == "Reject" and queuing is not None:
         detail = "must be nil if limited.limitResponse.type is not Limited"
         yield Cause.forbidden(f"{path}.queuing", detail)

@@ -10,7 +10,7 @@ from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.errors import StatusError
 from kube_actors.api.kinds import Kind
 from kube_actors.api.selectors import from_label_selector
-from kube_actors.api.validation.numbers import not_negative, unchanged
+from kube_actors.api.validation.numbers import not_negative, required, unchanged
 
 ANNOTATIONS_MAX_BYTES = 256 * 1024
 _ORPHAN, _FOREGROUND = "orphan", "foregroundDeletion"
@@ -138,8 +138,8 @@ def annotations(found: dict[str, str], path: str) -> Causes:
 
 def _owners(references: list[Tree]) -> Causes:
     controller = ""
-    for reference in references:
-        yield from _owner(reference, "metadata.ownerReferences")
+    for index, reference in enumerate(references):
+        yield from _owner(reference, f"metadata.ownerReferences[{index}]")
         if not reference.get("controller"):
             continue
         current = f"{reference.get('kind', '')}/{reference.get('name', '')}"
@@ -155,13 +155,10 @@ def _owners(references: list[Tree]) -> Causes:
 
 
 def _owner(reference: Tree, path: str) -> Causes:
-    """Validate one owner reference; like ``validateOwnerReference``, errors omit its index."""
     version = reference.get("apiVersion") or ""
-    if not version or version.count("/") > 1 or version.endswith("/"):
-        yield Cause.invalid(f"{path}.apiVersion", version, "version must not be empty")
-    for key in ("kind", "name", "uid"):
-        if not reference.get(key):
-            yield Cause.invalid(f"{path}.{key}", reference.get(key) or "", "must not be empty")
+    if version.count("/") > 1 or version.endswith("/"):
+        yield Cause.invalid(f"{path}.apiVersion", version, "must be <group>/<version> or <version>")
+    yield from required(reference, ("apiVersion", "kind", "name", "uid"), path, "must not be empty")
     if version == "v1" and reference.get("kind") == "Event":
         detail = "/v1, Kind=Event is disallowed from being an owner"
         yield Cause.invalid(path, reference, detail)

@@ -68,6 +68,13 @@ def repeated(values: Iterable[Hashable]) -> Iterator[int]:
         seen.add(value)
 
 
+def unique_items(items: list[Tree] | None, path: str, key: str) -> Causes:
+    """Check that no two items have the same ``key``. Unlike ``once``, it blames the whole item."""
+    values = [each.get(key) for each in items or ()]
+    for index in repeated(values):
+        yield Cause.duplicate(f"{path}[{index}]", values[index])
+
+
 def once(items: list[Any] | None, path: str, key: str = "") -> Causes:
     """Check that a list has no duplicate items, or no duplicate values of the field ``key``."""
     values = [each.get(key) if key else each for each in items or ()]
@@ -155,6 +162,7 @@ def driver_name(name: str, path: str) -> Causes:
     """Validate the name of a CSI or DRA driver."""
     if not name:
         yield Cause.required(path)
+        return
     if len(name) > names.LABEL_MAX:
         yield Cause.too_long(path, names.LABEL_MAX)
     for fault in names.dns1123_subdomain(name.lower()):

@@ -17,6 +17,7 @@ from kube_actors.api.validation import (
     configuration,
     devices,
     drivers,
+    events,
     flow_control,
     limits,
     registrations,
@@ -53,7 +54,7 @@ _CHECKS: dict[tuple[str, str], _Check] = {
     ("", "Binding"): cluster.binding,
     ("", "ConfigMap"): configuration.config_map,
     ("", "Endpoints"): services.endpoints,
-    ("", "Event"): cluster.event,
+    ("", "Event"): events.any_event,
     ("", "LimitRange"): limits.limit_range,
     ("", "Namespace"): cluster.namespace,
     ("", "Node"): cluster.node,
@@ -87,7 +88,7 @@ _CHECKS: dict[tuple[str, str], _Check] = {
     ("certificates.k8s.io", "PodCertificateRequest"): certificates.pod_certificate_request,
     ("coordination.k8s.io", "Lease"): cluster.lease,
     ("discovery.k8s.io", "EndpointSlice"): services.endpoint_slice,
-    ("events.k8s.io", "Event"): registrations.event,
+    ("events.k8s.io", "Event"): events.any_event,
     (_FLOW, "FlowSchema"): flow_control.flow_schema,
     (_FLOW, "PriorityLevelConfiguration"): flow_control.priority_level,
     ("networking.k8s.io", "IPAddress"): addresses.ip_address,
@@ -132,38 +133,47 @@ _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("apps", "DaemonSet"): immutable("spec.selector"),
     ("apps", "Deployment"): immutable("spec.selector"),
     ("apps", "ReplicaSet"): immutable("spec.selector"),
-    ("apps", "StatefulSet"): workloads.stateful_set_update,
+    ("apps", "StatefulSet"): immutable(
+        "spec.selector", "spec.volumeClaimTemplates", "spec.serviceName", "spec.podManagementPolicy"
+    ),
     ("batch", "Job"): batch.job_update,
     ("certificates.k8s.io", "ClusterTrustBundle"): immutable("spec.signerName", unset=""),
     ("certificates.k8s.io", "PodCertificateRequest"): immutable("spec"),
     ("discovery.k8s.io", "EndpointSlice"): immutable("addressType"),
+    ("events.k8s.io", "Event"): events.event_update,
     ("networking.k8s.io", "IPAddress"): immutable("spec.parentRef"),
     ("networking.k8s.io", "IngressClass"): immutable("spec.controller", unset=""),
-    ("networking.k8s.io", "ServiceCIDR"): immutable("spec.cidrs"),
+    ("networking.k8s.io", "ServiceCIDR"): addresses.service_cidr_update,
     ("node.k8s.io", "RuntimeClass"): immutable("handler"),
     ("resource.k8s.io", "ResourceClaim"): drivers.spec_update,
     ("resource.k8s.io", "ResourceClaimTemplate"): drivers.spec_update,
     ("resource.k8s.io", "ResourceSlice"): immutable(
         "spec.pool.name", "spec.driver", "spec.nodeName"
     ),
-    (_RBAC, "ClusterRoleBinding"): access.binding_update,
-    (_RBAC, "RoleBinding"): access.binding_update,
+    (_RBAC, "ClusterRoleBinding"): immutable("roleRef"),
+    (_RBAC, "RoleBinding"): immutable("roleRef"),
     ("scheduling.k8s.io", "PriorityClass"): cluster.priority_class_update,
     ("storage.k8s.io", "CSIDriver"): immutable("spec.attachRequired", "spec.volumeLifecycleModes"),
     ("storage.k8s.io", "CSINode"): drivers.csi_node_update,
     ("storage.k8s.io", "CSIStorageCapacity"): immutable("nodeTopology", "storageClassName"),
-    ("storage.k8s.io", "StorageClass"): storage.storage_class_update,
+    ("storage.k8s.io", "StorageClass"): immutable(
+        "parameters", "provisioner", "reclaimPolicy", "volumeBindingMode"
+    ),
     ("storage.k8s.io", "VolumeAttachment"): drivers.spec_update,
     ("storage.k8s.io", "VolumeAttributesClass"): drivers.attributes_class_update,
     ("storagemigration.k8s.io", "StorageVersionMigration"): drivers.spec_update,
 }
-_ONLY_NEW: dict[tuple[str, str], _Check] = {("networking.k8s.io", "Ingress"): ingresses.new_ingress}
-# Kinds that skip ``_CHECKS`` on update. A stored pod may be valid only under an older rule, so only
-# changed parts are checked. A CRD's update check already covers the whole object.
+_ONLY_NEW: dict[tuple[str, str], _Check] = {
+    ("events.k8s.io", "Event"): events.new_event,
+    ("networking.k8s.io", "Ingress"): ingresses.new_ingress,
+}
+# Kinds that skip ``_CHECKS`` on update, because their update check covers all that may change.
 _NOT_RECHECKED = {
     ("", "Pod"),
-    ("", "Event"),
-    ("events.k8s.io", "Event"),
+    ("networking.k8s.io", "ServiceCIDR"),
+    ("resource.k8s.io", "ResourceClaim"),
+    ("resource.k8s.io", "ResourceClaimTemplate"),
+    ("scheduling.k8s.io", "PriorityClass"),
     ("certificates.k8s.io", "PodCertificateRequest"),
     ("apiextensions.k8s.io", "CustomResourceDefinition"),
 }
@@ -239,9 +249,16 @@ def validate_update(
         return [*causes, *special(new, old)] if special else causes
     update, check = _UPDATES.get(key), _CHECKS.get(key)
     changes = list(update(new, old)) if update is not None else []
-    faults = list(check(new)) if check is not None and key not in _NOT_RECHECKED else []
+    faults = _new_faults(check, new, old) if check and key not in _NOT_RECHECKED else []
     first_faults = kind.group in ("apps", "batch", "certificates.k8s.io") or key == (
         "",
         "PersistentVolume",
     )
     return [*causes, *faults, *changes] if first_faults else [*causes, *changes, *faults]
+
+
+def _new_faults(check: _Check, new: Object, old: Object) -> list[Cause]:
+    """Leave out what ``old`` has too: an object that was stored under a laxer rule stays usable."""
+    faults = list(check(new))
+    tolerated = set(check(old)) if faults else set()
+    return [each for each in faults if each not in tolerated]

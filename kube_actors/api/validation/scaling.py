@@ -49,8 +49,9 @@ def autoscaler(obj: Tree) -> Causes:
     if least is not None and least < 0:
         detail = "must be greater than or equal to 0"
         yield Cause.invalid("spec.minReplicas", least, detail)
-    if most < 1:
-        yield Cause.invalid("spec.maxReplicas", most, "must be greater than 0")
+    yield from required(spec, ("maxReplicas",), "spec")
+    if most < 0:
+        yield Cause.invalid("spec.maxReplicas", most, "must be greater than or equal to 1")
     if least is not None and most < least:
         detail = "must be greater than or equal to `minReplicas`"
         yield Cause.invalid("spec.maxReplicas", most, detail)
@@ -61,6 +62,8 @@ def autoscaler(obj: Tree) -> Causes:
         yield Cause.invalid(
             "spec.scaleTargetRef.apiVersion", version, "apiVersion must specify API group"
         )
+    v1_target = spec.get("targetCPUUtilizationPercentage")
+    yield from positive(v1_target, "spec.metrics[0].resource.target.averageUtilization")
     metrics = spec.get("metrics") or ()
     for index, metric in enumerate(metrics):
         yield from _metric(metric, f"spec.metrics[{index}]")

@@ -1,5 +1,7 @@
 """Validation of status updates: consistent counts and valid addresses."""
 
+import re
+
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.cluster import node
@@ -7,14 +9,15 @@ from kube_actors.api.validation.numbers import (
     each_at,
     named,
     none_negative,
-    once,
     one_of,
     quantity,
     repeated,
     required,
     unchanged,
+    unique_items,
 )
 
+_FEATURE_NAME = re.compile(r"[A-Z][a-zA-Z0-9]*(/[a-zA-Z][a-zA-Z0-9]*)*")
 _OF_ALL_REPLICAS = (
     "fullyLabeledReplicas",
     "currentReplicas",
@@ -77,10 +80,11 @@ def disruption_budget(new: Tree, old: Tree) -> Causes:
 
 def standard_conditions(status: Tree) -> Causes:
     """Validate the conditions of a status that are of the type ``metav1.Condition``."""
-    yield from once(status.get("conditions"), "status.conditions", "type")
+    yield from unique_items(status.get("conditions"), "status.conditions", "type")
     for condition, here in each_at(status, "conditions", "status"):
-        yield from named(condition["type"], f"{here}.type", names.qualified_name)
-        yield from one_of(condition, "status", here, ("False", "True", "Unknown"))
+        yield from required(condition, ("type",), here, "is required")
+        yield from named(condition["type"] or None, f"{here}.type", names.qualified_name)
+        yield from one_of(condition, "status", here, ("False", "True", "Unknown"), required=True)
         yield from required(condition, ("lastTransitionTime", "reason"), here)
 
 
@@ -142,11 +146,18 @@ def namespace(new: Tree, old: Tree) -> Causes:
 
 
 def machine(new: Tree, old: Tree) -> Causes:
-    """Validate a Node's status: non-negative resources and no duplicate addresses."""
+    """Validate a Node's status: resources, addresses and declared features."""
     yield from node({"status": new["status"]})
     addresses = new["status"].get("addresses") or []
     for index in repeated((each["type"], each["address"]) for each in addresses):
         yield Cause.duplicate(f"status.addresses[{index}]", addresses[index])
+    features = new["status"].get("declaredFeatures") or []
+    for index, name in enumerate(features):
+        here = f"status.declaredFeatures[{index}]"
+        if not _FEATURE_NAME.fullmatch(name):
+            yield Cause.invalid(here, name, "must look like MyFeature or MyFeature/mySubFeature")
+        if index and name <= features[index - 1]:
+            yield Cause.invalid(here, name, "list must be sorted alphabetically, without repeats")
 
 
 def claim(new: Tree, old: Tree) -> Causes:

@@ -161,16 +161,3 @@ def storage_class(obj: Tree) -> Causes:
             yield from named(requirement["key"], f"{here}.key", names.qualified_name)
             yield from required(requirement, ("values",), here)
             yield from once(requirement.get("values"), f"{here}.values")
-
-
-def storage_class_update(new: Tree, old: Tree) -> Causes:
-    """Validate a StorageClass update.
-
-    ``parameters``, ``provisioner``, ``reclaimPolicy`` and ``volumeBindingMode`` are immutable.
-    Source: Kubernetes' ``ValidateStorageClassUpdate``.
-    """
-    for key in ("parameters", "provisioner", "reclaimPolicy"):
-        if new.get(key) != old.get(key):
-            yield Cause.forbidden(key, f"updates to {key} are forbidden.")
-    mode = new.get("volumeBindingMode")
-    yield from unchanged(mode, old.get("volumeBindingMode"), "volumeBindingMode")

@@ -4,7 +4,6 @@ from typing import Any
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.validation.metadata import is_empty_selector, label_selector, selects
 from kube_actors.api.validation.numbers import (
     count_or_percent,
@@ -15,7 +14,6 @@ from kube_actors.api.validation.numbers import (
     not_negative,
     one_of,
     percent_of,
-    spec_of,
 )
 from kube_actors.api.validation.pods.claims import claim_spec
 from kube_actors.api.validation.pods.pods import template
@@ -26,20 +24,6 @@ _DEPLOYMENT_NUMBERS = (
     "minReadySeconds",
     "revisionHistoryLimit",
     "progressDeadlineSeconds",
-)
-_STATEFUL_FORBIDDEN = (
-    "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', "
-    "'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and "
-    "'minReadySeconds' are forbidden"
-)
-_STATEFUL_MUTABLE = (
-    "replicas",
-    "ordinals",
-    "template",
-    "updateStrategy",
-    "revisionHistoryLimit",
-    "persistentVolumeClaimRetentionPolicy",
-    "minReadySeconds",
 )
 
 
@@ -253,17 +237,6 @@ def _stateful_strategy(strategy: Tree) -> Causes:
     else:
         detail = "must be 'RollingUpdate' or 'OnDelete'"
         yield Cause.invalid(path, strategy, detail)
-
-
-def stateful_set_update(new: Tree, old: Tree) -> Causes:
-    """Validate a StatefulSet update, which may change only some fields of the spec.
-
-    These are ``replicas``, ``ordinals``, ``template``, ``updateStrategy``,
-    ``revisionHistoryLimit``, ``persistentVolumeClaimRetentionPolicy`` and ``minReadySeconds``.
-    Source: Kubernetes' ``ValidateStatefulSetUpdate``.
-    """
-    if dropped(spec_of(new), *_STATEFUL_MUTABLE) != dropped(spec_of(old), *_STATEFUL_MUTABLE):
-        yield Cause.forbidden("spec", _STATEFUL_FORBIDDEN)
 
 
 def controller_revision(obj: Tree) -> Causes:

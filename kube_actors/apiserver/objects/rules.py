@@ -3,6 +3,7 @@
 from collections.abc import Collection
 
 from kube_actors.api import DEFAULT_RELEASE, Kind, Object, errors
+from kube_actors.api.copy_on_write import only
 from kube_actors.api.defaults import apply_defaults
 from kube_actors.api.resource_classes import with_generated_fields
 from kube_actors.api.strategy import (
@@ -13,16 +14,16 @@ from kube_actors.api.strategy import (
 )
 from kube_actors.api.validation import validate_create, validate_update, with_gate_errors
 
-_WITH_SPEC = frozenset(("", "ephemeralcontainers", "resize", "scale"))
+_WITH_SPEC = frozenset(("", "ephemeralcontainers", "resize"))
 
 
 def defaulted(kind: Kind, obj: Object, gates: Collection[str], subresource: str = "") -> Object:
-    """Return ``obj`` with defaults applied, unless the subresource cannot change the spec.
-
-    Namespaces are always defaulted, since policies select them by the label that holds their name.
-    """
-    whole = subresource in _WITH_SPEC or kind.group_resource == "namespaces"
-    return gated_defaults(kind, apply_defaults(kind, obj), gates) if whole else obj
+    """Return ``obj`` with defaults applied, except to a spec that the subresource cannot change."""
+    if subresource in _WITH_SPEC:
+        return gated_defaults(kind, apply_defaults(kind, obj), gates)
+    if kind.definition is not None:
+        return obj
+    return obj | only(apply_defaults(kind, only(obj, "metadata", "status")), "metadata", "status")
 
 
 def created(kind: Kind, obj: Object, *, uid: str, timestamp: str) -> Object:
@@ -58,17 +59,18 @@ def updated(
     old: Object,
     subresource: str,
     warnings: list[str],
-    gates: Collection[str] = DEFAULT_RELEASE.gates,
+    gates: Collection[str],
+    timestamp: str,
 ) -> Object:
     """Prepare and validate an update of ``old`` to ``new``, and return the object to store.
 
     ``new`` must already have its defaults. Raises ``StatusError`` 422.
     """
-    given, new = new, prepare_for_update(kind, new, old, subresource, gates)
+    given, new = new, prepare_for_update(kind, new, old, subresource, gates, timestamp)
     part = "" if subresource == "scale" else subresource
     causes = validate_update(kind, new, old, part, warnings)
     if causes and (filled := with_generated_fields(given, old)) != given:
-        new = prepare_for_update(kind, filled, old, subresource, gates)
+        new = prepare_for_update(kind, filled, old, subresource, gates, timestamp)
         causes = validate_update(kind, new, old, part, [])
     if causes and kind.definition is None and (current := normalized(kind, old)) != old:
         # An earlier release may have stored ``old`` in another form. Normalize both, so that this

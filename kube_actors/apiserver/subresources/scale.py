@@ -1,6 +1,6 @@
 """The ``scale`` subresource: reads and sets any workload's replicas as an autoscaling/v1 Scale."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -8,7 +8,8 @@ import attrs
 import orjson
 
 from kube_actors.api import Cause, Kind, Object, errors, quote
-from kube_actors.api.apply import REPLICAS, SCALE, applied, of_scale, of_workload
+from kube_actors.api.apply import REPLICAS, SCALE, applied, of_scale, of_workload, updated
+from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
 from kube_actors.api.schema import validate_definition
 from kube_actors.api.selectors import from_label_selector, from_labels
@@ -19,12 +20,12 @@ from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.objects import check_uid, check_version
 from kube_actors.apiserver.output.formats import table_of_one
 from kube_actors.apiserver.request import ApiServerResponse
-from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored
 from kube_actors.apiserver.verbs.admission import mutate_body
 from kube_actors.apiserver.verbs.field_manager import writer
 from kube_actors.apiserver.verbs.options import APPLY, PATCH_TYPES
 from kube_actors.apiserver.verbs.server_side_apply import configuration
-from kube_actors.apiserver.verbs.updates import checked_name, decode_patch, plan_change, plan_update
+from kube_actors.apiserver.verbs.updates import checked_name, decode_patch, plan_change
 
 _DEFINITION = "io.k8s.api.autoscaling.v1.Scale"
 _SCALE = errors.Resource("autoscaling", "scales", "Scale")
@@ -111,7 +112,9 @@ async def patch_scale(call: Call) -> ApiServerResponse:
     check_small(call.request, "Scale")
     kind = media_type(call.request.content_type)
     if kind == APPLY:
-        return await _apply(call)
+        wanted, force = configuration(call, SCALE), bool(call.request.query.flag("force"))
+        merge = partial(applied, SCALE, wanted=wanted, writer=writer(call), force=force)
+        return await _change(call, merge, is_apply=True)
     body = decode_patch(call.request.body).value
     if kind == PATCH_TYPES[0]:
         return await _change(call, lambda scale: json_patch(scale, body))
@@ -122,35 +125,30 @@ async def patch_scale(call: Call) -> ApiServerResponse:
     raise errors.unsupported_media_type((*PATCH_TYPES, APPLY))
 
 
-async def _apply(call: Call) -> ApiServerResponse:
-    wanted = configuration(call, SCALE)
-    force = bool(call.request.query.flag("force"))
+async def _change(
+    call: Call, edit: Callable[[Object], Any], *, is_apply: bool = False
+) -> ApiServerResponse:
+    """Write the Scale that ``edit`` makes of the current one, and respond with the result."""
 
     async def decide(stored: Stored) -> PlannedWrite | None:
         await call.prepare(stored.value)
         old, path = call.served(stored), _path(call.kind)
         scale, managed = scale_of(call.kind, old), old["metadata"].get("managedFields") or []
         scale["metadata"]["managedFields"] = of_scale(managed, path)
-        merged = applied(SCALE, scale, wanted, writer(call), force=force)
-        entries = merged["metadata"].get("managedFields") or []
-        replicas = await _replicas(call, merged, old)
-        entries = of_workload(call.kind, managed, entries, path)
-        metadata = {**old["metadata"], "managedFields": entries}
+        edited = edit(scale)
+        replicas = await _replicas(call, edited, old)
+        if not is_apply:
+            spec = {"replicas": replicas} if replicas else {}
+            edited = updated(SCALE, scale, {**scale, "spec": spec}, writer(call))
+        owners = edited["metadata"].get("managedFields") or []
+        metadata = dropped(old["metadata"], "managedFields")
+        if entries := of_workload(call.kind, managed, owners, path):
+            metadata = {**metadata, "managedFields": entries}
         new = _scaled(call.kind, {**old, "metadata": metadata}, replicas)
         return await plan_change(_shown(call), new, old, stored.value)
 
-    return await _changed(call, decide)
-
-
-async def _change(call: Call, edit: Callable[[Object], Any]) -> ApiServerResponse:
-    async def decide(stored: Stored) -> PlannedWrite | None:
-        await call.prepare(stored.value)
-        old = call.served(stored)
-        replicas = await _replicas(call, edit(scale_of(call.kind, old)), old)
-        given = _scaled(call.kind, old, replicas)
-        return await plan_update(_shown(call), given, old, stored.value)
-
-    return await _changed(call, decide)
+    stored = await call.change(decide)
+    return _answer(call, call.served(stored))
 
 
 async def _replicas(call: Call, scale: Any, old: Object) -> int:
@@ -159,7 +157,7 @@ async def _replicas(call: Call, scale: Any, old: Object) -> int:
     Raises ``StatusError`` 400, 409 or 422, or admission's denial.
     """
     sent: Object = {"metadata": {}, "status": {"replicas": 0}, **typed_scale(scale)}
-    checked_name(call, sent := {**sent, "metadata": {**sent["metadata"]}})
+    checked_name(call, sent := {**sent, "metadata": {**dropped(sent["metadata"], "managedFields")}})
     wanted = await mutate_body(call, SCALE, sent, scale_of(call.kind, old))
     checked_name(call, wanted := {**wanted, "metadata": {**(wanted.get("metadata") or {})}})
     check_uid(call.kind, call.name, wanted, old["metadata"]["uid"])
@@ -170,15 +168,6 @@ async def _replicas(call: Call, scale: Any, old: Object) -> int:
 def _shown(call: Call) -> Call:
     """Return a copy of the call in which admission sees the workload as a Scale."""
     return attrs.evolve(call, shown=partial(scale_of, call.kind))
-
-
-async def _changed(
-    call: Call, decide: Callable[[Stored], Awaitable[PlannedWrite | None]]
-) -> ApiServerResponse:
-    stored = await change(
-        call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run
-    )
-    return _answer(call, call.served(stored))
 
 
 def typed_scale(scale: Any) -> Object:

@@ -85,7 +85,8 @@ async def delete_object(
         unmarked = "deletionTimestamp" not in old["metadata"]
         marks_first = gone and unmarked and _is_pod(call.kind) and not call.dry_run
         if marks_first or not gone:
-            return PlannedWrite(value=await call.value(new), crd_guards=call.crd_guards)
+            value = await call.value(new, stored.value)
+            return PlannedWrite(value=value, crd_guards=call.crd_guards)
         return delete_now(call, old, await call.value(new) if _is_pod(call.kind) else b"")
 
     stored = await change(call.server, call.storage, namespace, name, decide, dry_run=call.dry_run)
@@ -152,12 +153,15 @@ def marked(kind: Kind, old: Object, options: DeleteOptions, now_s: float) -> Obj
     new = {**old, "metadata": metadata}
     metadata.pop("resourceVersion", None)
     is_namespace = kind.plural == "namespaces" and not kind.group
-    if is_namespace and "deletionTimestamp" in metadata:
+    grace_s = _grace(kind, old, options.grace_s)
+    if grace_s is None or (is_namespace and "deletionTimestamp" in metadata):
         return new
     if kind.group_resource == ".".join(reversed(DEFINITIONS)):
         _mark_definition(new, _timestamp(now_s))
     propagation = "Foreground" if is_namespace and options.cascades else options.propagation
-    finalizers = _finalizers(kind, metadata.get("finalizers") or [], propagation)
+    finalizers = metadata.get("finalizers") or []
+    if kind.kind != "Event" or kind.custom:  # The garbage collector ignores Events.
+        finalizers = _finalizers(kind, finalizers, propagation)
     if finalizers:
         metadata["finalizers"] = finalizers
     else:
@@ -165,7 +169,7 @@ def marked(kind: Kind, old: Object, options: DeleteOptions, now_s: float) -> Obj
     if is_namespace:
         metadata["deletionTimestamp"] = _timestamp(now_s)
         new["status"] = {**(new.get("status") or {}), "phase": "Terminating"}
-    elif (grace_s := _grace(kind, old, options.grace_s)) is not None:
+    else:
         _mark(metadata, grace_s, now_s)
     return new
 
@@ -179,9 +183,9 @@ def _grace(kind: Kind, old: Object, requested_s: int | None) -> int | None:
     if not _is_pod(kind):
         return 0
     under_way = old["metadata"].get("deletionGracePeriodSeconds")
-    if under_way is not None and old["metadata"].get("deletionTimestamp"):
+    if under_way and old["metadata"].get("deletionTimestamp"):
         return None if requested_s is None or requested_s >= under_way else max(requested_s, 0)
-    return graceful_deletion_s(kind, old, requested_s)
+    return 0 if under_way == 0 else graceful_deletion_s(kind, old, requested_s)
 
 
 def _mark(metadata: Object, grace_s: int, now_s: float) -> None:

@@ -13,7 +13,7 @@ from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import field_validation, structured, yaml_error
 from kube_actors.apiserver.objects import check_versions, rules
 from kube_actors.apiserver.request import ApiServerResponse
-from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored
 from kube_actors.apiserver.verbs import escalation
 from kube_actors.apiserver.verbs.creation import create_on_update
 from kube_actors.apiserver.verbs.field_manager import run_with_conversion, writer
@@ -55,9 +55,7 @@ async def apply(call: Call) -> ApiServerResponse:
 
     for _ in range(_ATTEMPTS):
         try:
-            stored = await change(
-                call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run
-            )
+            stored = await call.change(decide)
             return call.answer(stored)
         except errors.StatusError as error:
             if error.code != 404 or call.target.subresource:

@@ -41,7 +41,7 @@ from kube_actors.apiserver.objects import (
     rules,
 )
 from kube_actors.apiserver.request import ApiServerResponse
-from kube_actors.apiserver.transaction import PlannedWrite, Stored, change
+from kube_actors.apiserver.transaction import PlannedWrite, Stored
 from kube_actors.apiserver.verbs import admission as admitting
 from kube_actors.apiserver.verbs import allocation, escalation, field_manager
 from kube_actors.apiserver.verbs.admission import resource_quota
@@ -64,9 +64,7 @@ async def update(call: Call) -> ApiServerResponse:
         return renewal or await plan_update(call, given, old, stored.value)
 
     try:
-        stored = await change(
-            call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run
-        )
+        stored = await call.change(decide)
     except errors.StatusError as error:
         upserts = may_create_on_update(call.kind) and not call.target.subresource
         if error.code != 404 or not upserts:
@@ -130,7 +128,8 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     escalation.check(call, new, old)
     gates = call.server.config.feature_gates
     new = apply_feature_gates(call.kind, new, old, gates)
-    valid = partial(rules.updated, call.kind, new, old, subresource, call.warnings, gates)
+    now = call.server.clock.timestamp()
+    valid = partial(rules.updated, call.kind, new, old, subresource, call.warnings, gates, now)
     new = await call.aside(valid, stored)
     may_use_signer = partial(escalation.may_use_signer, call)
     restrict_signing(may_use_signer, call.kind, subresource, new, old)
@@ -177,10 +176,7 @@ async def patch(call: Call) -> ApiServerResponse:
         check_versions(call.kind, given, old, patched=True)
         return await plan_update(call, given, old, stored.value)
 
-    stored = await change(
-        call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run
-    )
-    call.warnings[:] = dict.fromkeys(call.warnings)
+    stored = await call.change(decide)
     return call.answer(stored)
 
 

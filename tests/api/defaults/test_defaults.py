@@ -201,11 +201,6 @@ def test_a_service_is_completed_by_type() -> None:
     assert "ipFamilies" not in defaulted(named)["spec"]
 
 
-def test_a_headless_service_keeps_both_spellings_of_its_address() -> None:
-    spec = defaulted(at(valid("Service"), "spec.clusterIP", "None"))["spec"]
-    assert spec["clusterIPs"] == ["None"]
-
-
 def test_texts_of_a_secret_become_data() -> None:
     secret = at(valid("Secret"), "stringData", {"key": "new", "more": "é"})
     made = defaulted(secret)

@@ -69,7 +69,7 @@ METADATA: list[tuple[str, Any, str]] = [
     (
         "metadata.ownerReferences",
         [{"apiVersion": "v1", "kind": "Pod", "name": "a"}],
-        'metadata.ownerReferences.uid: Invalid value: "": must not be empty',
+        "metadata.ownerReferences[0].uid: Required value: must not be empty",
     ),
     ("metadata.uid", "x", ""),
 ]

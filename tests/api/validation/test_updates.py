@@ -77,9 +77,7 @@ def test_a_selector_is_immutable(kind: str) -> None:
 def test_a_stateful_set_changes_only_what_it_may() -> None:
     assert change("StatefulSet", "spec.replicas", 3) == []
     assert change("StatefulSet", "spec.serviceName", "other") == [
-        "spec: Forbidden: updates to statefulset spec for fields other than 'replicas', "
-        "'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', "
-        "'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"
+        'spec.serviceName: Invalid value: "other": field is immutable'
     ]
 
 
@@ -226,7 +224,7 @@ def test_a_secret_keeps_its_type() -> None:
 def test_a_binding_keeps_its_role() -> None:
     (message,) = change("RoleBinding", "roleRef.name", "other")
     assert message.startswith("roleRef: Invalid value: {")
-    assert message.endswith(": cannot change roleRef")
+    assert message.endswith(": field is immutable")
 
 
 def test_a_priority_keeps_its_value() -> None:
@@ -257,7 +255,7 @@ def test_a_claim_changes_only_by_growing_once_bound() -> None:
 
 def test_a_storage_class_keeps_its_parameters() -> None:
     assert change("StorageClass", "parameters", {"a": "b"}) == [
-        "parameters: Forbidden: updates to parameters are forbidden."
+        'parameters: Invalid value: {"a":"b"}: field is immutable'
     ]
 
 

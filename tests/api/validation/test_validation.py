@@ -276,7 +276,7 @@ CASES: list[tuple[str, str, Any, list[str]]] = [
         "Role",
         "rules",
         [{"apiGroups": [""], "resources": ["pods"]}],
-        ["rules[0].verbs: Required value: verbs must contain at least one value"],
+        ["rules[0].verbs: Required value"],
     ),
     (
         "RoleBinding",

@@ -263,7 +263,7 @@ async def test_a_binding_keeps_its_role() -> None:
         await w.ok("POST", path, binding("b", "view", "ClusterRole"))
         answered = await w.ask("PUT", f"{path}/b", binding("b", "edit", "ClusterRole"))
         assert (answered.status, answered.body["reason"]) == (422, "Invalid")
-        assert "cannot change roleRef" in answered.body["message"]
+        assert "field is immutable" in answered.body["message"]
 
 
 @pytest.mark.anyio

@@ -3,15 +3,17 @@
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import httpx
 import orjson
 
 from kube_actors.api import Object
 from tests.apiserver.differential.sequences import Step, draw_sequence, with_change
+from tests.apiserver.differential.subjects import Subject
+from tests.apiserver.recorded.asking import furnish
+from tests.apiserver.recorded.histories import define_shapes
 from tests.apiserver.recorded.requests import MERGE
-from tests.apiserver.rules.table import collection
 
 # What each server draws, counts or reads from its clock.
 _OWN_VALUES = re.compile(
@@ -23,8 +25,15 @@ _OWN_VALUES = re.compile(
 )
 _GENERATED = re.compile(r"(?<=s\d{9}-)[a-z0-9]{5}\b")
 _ABSENT = "(absent)"
-_KNOWN_LINES = Path(__file__).with_name("known.txt").read_text().splitlines()
-_KNOWN = re.compile("|".join(line for line in _KNOWN_LINES if line and line[0] != "#"))
+
+
+def _patterns(name: str) -> re.Pattern[str]:
+    lines = Path(__file__).with_name(name).read_text().splitlines()
+    return re.compile("|".join(f"(?:{line})" for line in lines if line and line[0] != "#"))
+
+
+_KNOWN_IN_RESPONSES = _patterns("known_in_responses.txt")
+_KNOWN_IN_STATE = _patterns("known_in_state.txt")
 
 
 def _comparable(value: Any) -> Any:
@@ -52,11 +61,12 @@ def _outcome(response: httpx.Response) -> Object:
     """Return what is compared of a response. Of an error, that is not the wording."""
     outcome = {"code": response.status_code}
     warnings = sorted(_comparable(response.headers.get_list("warning")))
-    body = response.json()
+    is_json = "json" in response.headers["content-type"]
+    body = response.json() if is_json else {"reason": response.reason_phrase.replace(" ", "")}
     if response.is_error:
         causes = (body.get("details") or {}).get("causes") or ()
         fields = sorted({f"{each.get('field')} {each.get('reason')}" for each in causes})
-        return outcome | {"reason": body.get("reason"), "causes": " | ".join(fields)}
+        return outcome | {"reason": body.get("reason"), "causes": fields}
     return outcome | {"warnings": " | ".join(warnings), "body": _comparable_object(body)}
 
 
@@ -72,11 +82,46 @@ def differences(real: Any, ours: Any, path: str = "") -> Iterator[str]:
         yield f"{path[1:]}: real {str(real)[:300]}, ours {str(ours)[:300]}"
 
 
-def _first_unknown(subject: str, real: Object, ours: Object) -> str:
+def _outcome_differences(real: Object, ours: Object) -> list[str]:
     if real.get("code") != ours.get("code"):  # All else differs too.
-        real, ours = {"code": real["code"]}, {"code": ours["code"]}
-    lines = (f"{subject} -> {each}" for each in differences(real, ours))
-    return next((line for line in lines if not _KNOWN.search(line)), "")
+        return [f"code: real {_summary(real)}, ours {_summary(ours)}"]
+    if "causes" in real and "causes" in ours:
+        fewer, more = sorted((set(real["causes"]), set(ours["causes"])), key=len)
+        # Both name the same errors in a 422, and one adds some: a known difference.
+        if fewer and fewer <= more and real["code"] == 422:
+            return []
+        real, ours = (each | {"causes": " | ".join(each["causes"])} for each in (real, ours))
+    return list(differences(real, ours))
+
+
+def _summary(outcome: Object) -> str:
+    return " ".join((str(outcome["code"]), *outcome.get("causes", ())))
+
+
+def _without_extra_events(events: list[Object]) -> list[Object]:
+    """Remove the kinds of events that only Kubernetes sends, which docs/differences.md names."""
+    kept: list[Object] = []
+    for event in events:
+        if kept and event["type"] == "MODIFIED" and event["object"] == kept[-1]["object"]:
+            continue
+        ends_grace_period = len(kept) > 1 and _grace_s(kept[-2]) and _grace_s(kept[-1]) == 0
+        if event["type"] == "DELETED" and ends_grace_period and not _finalizers(kept[-1]):
+            kept.pop()
+        kept.append(event)
+    return kept
+
+
+def _grace_s(event: Object) -> int | None:
+    return event["object"]["metadata"].get("deletionGracePeriodSeconds")
+
+
+def _finalizers(event: Object) -> list[str]:
+    return event["object"]["metadata"].get("finalizers", [])
+
+
+def _watch_outcome(events: list[Object]) -> Object:
+    types = " ".join(each["type"] for each in events)
+    return {"types": types, "objects": [each["object"] for each in events]}
 
 
 async def _send(client: httpx.AsyncClient, base: str, name: str, step: Step) -> Object:
@@ -100,48 +145,58 @@ async def _events(client: httpx.AsyncClient, base: str, version: str) -> list[Ob
     return [orjson.loads(line) for line in lines]
 
 
-def _events_about(name: str, events: Sequence[Object]) -> Object:
+def _events_about(name: str, events: Sequence[Object]) -> list[Object]:
     own = [e for e in events if e["type"] == "ERROR" or e["object"]["metadata"]["name"] == name]
-    types = " ".join(each["type"] for each in own)
-    return {"types": types, "objects": [_comparable_object(each["object"]) for each in own]}
+    return [each | {"object": _comparable_object(each["object"])} for each in own]
 
 
 async def _remove_all(client: httpx.AsyncClient, base: str) -> None:
-    """Delete what the sequences left, so that no quota, policy or port affects the next ones."""
+    """Delete what a sequence left, so that no quota, policy or port affects the next ones."""
     release = orjson.dumps({"metadata": {"finalizers": None}})
-    for obj in (await client.get(base)).json()["items"]:
-        if re.match(r"s\d{9}", name := obj["metadata"]["name"]):
-            await client.patch(f"{base}/{name}", content=release, headers={"content-type": MERGE})
-            await client.delete(f"{base}/{name}", params={"gracePeriodSeconds": "0"})
+    for obj in (await client.get(base, params={"labelSelector": "sequence"})).json()["items"]:
+        path = f"{base}/{obj['metadata']['name']}"
+        await client.patch(path, content=release, headers={"content-type": MERGE})
+        await client.delete(path, params={"gracePeriodSeconds": "0"})
 
 
-async def compare(
-    real: httpx.AsyncClient, ours: httpx.AsyncClient, valid: Object, seeds: range
-) -> list[str]:
-    """Return the first unknown difference of each seed's sequence about an object like ``valid``.
+class Played(NamedTuple):
+    """The outcome of each step of a sequence, and the watch events of its object."""
 
-    A sequence ends there, or at a known difference in the status code, after which the two servers
-    may have different states.
-    """
-    base, clients = collection(valid), (real, ours)
-    versions = [(await each.get(base)).json()["metadata"]["resourceVersion"] for each in clients]
-    found, alike = [], {}
+    outcomes: list[Object]
+    events: list[Object]
+
+
+async def prepare(client: httpx.AsyncClient) -> None:
+    """Create what the subjects need: the default ServiceAccount and the custom kinds."""
+    await furnish(client)
+    await define_shapes(client)
+
+
+async def play(client: httpx.AsyncClient, subject: Subject, seeds: range) -> list[Played]:
+    """Send each seed's sequence to one server."""
+    base, outcomes = subject.collection, {}
+    version = (await client.get(base)).json()["metadata"]["resourceVersion"]
     for seed in seeds:
-        name = f"s{seed % 10**9:09}"
-        for number, step in enumerate(draw_sequence(valid, name, seed)):
-            outcomes = [await _send(each, base, name, step) for each in clients]
-            unknown = _first_unknown(f"{valid['kind']}: {step}", *outcomes)
-            if unknown:
-                found.append(f"{unknown} (seed {seed}, step {number})")
-            if unknown or outcomes[0]["code"] != outcomes[1]["code"]:
-                break
-        else:
-            alike[name] = seed
-        for each in clients:
-            await _remove_all(each, base)
-    events = [await _events(each, base, at) for each, at in zip(clients, versions, strict=True)]
-    for name, seed in alike.items():
-        both = [_events_about(name, each) for each in events]
-        if unknown := _first_unknown(f"{valid['kind']}: watch", *both):
-            found.append(f"{unknown} (seed {seed})")
-    return found
+        name, steps = subject.object_of(seed)["metadata"]["name"], draw_sequence(subject, seed)
+        outcomes[name] = [await _send(client, base, name, step) for step in steps]
+        await _remove_all(client, base)
+    events = await _events(client, base, version)
+    return [Played(each, _events_about(name, events)) for name, each in outcomes.items()]
+
+
+def first_unknown_difference(subject: Subject, seed: int, real: Played, ours: Played) -> str | None:
+    """Compare one sequence, until the two servers have different states for a known reason."""
+    steps = [*draw_sequence(subject, seed), "watch"]
+    real_outcomes = [*real.outcomes, _watch_outcome(_without_extra_events(real.events))]
+    our_outcomes = [*ours.outcomes, _watch_outcome(ours.events)]
+    for number, (step, *both) in enumerate(zip(steps, real_outcomes, our_outcomes, strict=True)):
+        request = f"{subject.kind}: {step}"
+        lines = [f"{request} -> {each}" for each in _outcome_differences(*both)]
+        lines = [line for line in lines if not _KNOWN_IN_RESPONSES.search(line)]
+        if any(map(_KNOWN_IN_STATE.search, lines)):
+            return None
+        if lines:
+            return f"{lines[0]} (seed {seed}, step {number})"
+        if _KNOWN_IN_STATE.search(f"{request} -> both {both[0].get('code')}"):
+            return None
+    return None

@@ -1,16 +1,14 @@
 """Draws sequences of requests about one object from a seed. Nothing here sends them."""
 
 from copy import deepcopy
-from functools import cache
 from random import Random
 from typing import Any, NamedTuple
 
 import orjson
 
 from kube_actors.api import Object
-from tests.apiserver.recorded.record import changes_of
+from tests.apiserver.differential.subjects import Change, Subject
 from tests.apiserver.recorded.requests import APPLY, JSON, JSON_PATCH, MERGE, OTHER_UID, STRATEGIC
-from tests.apiserver.rules.table import kind_of
 
 STEPS = 10
 _OWNER = {"apiVersion": "v1", "kind": "Node", "name": "n", "uid": OTHER_UID}
@@ -34,11 +32,8 @@ _DELETE_OPTIONS = [
 _LABEL_SELECTORS = ("", ",a=1", ",a!=1", ",a", ",!a", ",a in (1,2)")
 _VERBS = (
     *("create", "generate", "replace", "replace", "merge", "merge", "strategic", "json"),
-    *("apply", "apply", "apply", "list", "delete", "delete all", "scale"),
+    *("apply", "apply", "apply", "get", "list", "delete", "delete all", "scale"),
 )
-
-Change = tuple[list[str | int], Any]
-"""A place in an object, and its new value; None removes it."""
 
 
 class Step(NamedTuple):
@@ -79,11 +74,6 @@ def with_change(obj: Object, change: Change | None) -> Object:
     return changed
 
 
-@cache
-def _changes(valid: bytes) -> list[Change]:
-    return [each for each in changes_of(orjson.loads(valid)) if each[0][0] != "metadata"]
-
-
 def _partial(obj: Object, change: Change) -> Object:
     """Return the merge patch of a change, which repeats the whole of a list."""
     keys = []
@@ -99,21 +89,25 @@ def _partial(obj: Object, change: Change) -> Object:
     return patch
 
 
-def draw_sequence(valid: Object, name: str, seed: int) -> list[Step]:
-    """Draw the requests about the object ``name``. Paths are relative to the kind's collection."""
-    random = Random(f"{valid['kind']}/{seed}")
-    obj = valid | {"metadata": {"name": name, "labels": {"sequence": name}}}
-    first = random.choice(("create", "create", "apply"))
-    verbs = [first, *random.choices(_VERBS, k=STEPS - 1)]
+def draw_sequence(subject: Subject, seed: int) -> list[Step]:
+    """Draw the requests about one object. Paths are relative to the kind's collection."""
+    random, obj = Random(f"{subject.kind}/{seed}"), subject.object_of(seed)
+    creations = ("create", "create", "apply")
+    if subject.takes_dry_runs_only:
+        verbs = random.choices((*creations, "generate"), k=STEPS)
+        steps = [_draw_step(subject, obj, verb, random, is_first=False) for verb in verbs]
+        return [each._replace(query=each.query | {"dryRun": "All"}) for each in steps]
+    verbs = [random.choice(creations), *random.choices(_VERBS, k=STEPS - 1)]
     return [
-        _draw_step(valid, obj, verb, random, is_first=not number)
+        _draw_step(subject, obj, verb, random, is_first=not number)
         for number, verb in enumerate(verbs)
     ]
 
 
-def _draw_step(valid: Object, obj: Object, verb: str, random: Random, *, is_first: bool) -> Step:
-    name, subresources = obj["metadata"]["name"], kind_of(obj).subresources
-    selector = {"labelSelector": f"sequence={name}{random.choice(_LABEL_SELECTORS)}"}
+def _draw_step(subject: Subject, obj: Object, verb: str, random: Random, *, is_first: bool) -> Step:
+    name, label = obj["metadata"]["name"], obj["metadata"]["labels"]["sequence"]
+    subresources = subject.subresources
+    selector = {"labelSelector": f"sequence={label}{random.choice(_LABEL_SELECTORS)}"}
     if verb == "list":
         by_name = {"fieldSelector": f"metadata.name{random.choice(('=', '!='))}{name}"}
         return Step(verb, "GET", "", selector | (by_name if random.random() < 0.3 else {}))
@@ -122,15 +116,22 @@ def _draw_step(valid: Object, obj: Object, verb: str, random: Random, *, is_firs
     if verb == "delete all":
         return Step(verb, "DELETE", "", selector, body=random.choice(_DELETE_OPTIONS))
 
+    if verb == "get":
+        return Step(verb, "GET", f"/{name}{random.choice(('', '/status', '/scale'))}", {})
+
     query = {"fieldManager": random.choice("ab")}
     if not is_first and random.random() < 0.15:
         query["dryRun"] = "All"
     if verb == "scale" and "scale" in subresources:
         change = (["spec", "replicas"], random.choice((-1, 0, 1, 3)))
         patch = {"spec": {"replicas": change[1]}}
-        return Step("merge", "PATCH", f"/{name}/scale", query, MERGE, patch, change)
+        if random.random() < 0.5:
+            return Step("merge", "PATCH", f"/{name}/scale", query, MERGE, patch, change)
+        scale = {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": {"name": name}}
+        query["force"] = random.choice(("true", "false"))
+        return Step("apply", "PATCH", f"/{name}/scale", query, APPLY, scale | patch, change)
 
-    in_fields = _changes(orjson.dumps(valid))
+    in_fields = subject.changes
     change = random.choice(in_fields if in_fields and random.random() < 0.6 else _METADATA)
     if is_first and random.random() < 0.8:
         change = random.choice(_METADATA)
@@ -144,7 +145,7 @@ def _draw_step(valid: Object, obj: Object, verb: str, random: Random, *, is_firs
         case "create":
             return Step(verb, "POST", "", query, JSON, body, change)
         case "generate":
-            body["metadata"] |= {"name": "", "generateName": f"{name}-"}
+            body["metadata"] |= {"name": "", "generateName": f"{label}-"}
             return Step(verb, "POST", "", query, JSON, body, change)
         case "replace":
             return Step(verb, "PUT", path, query, JSON, None, change)

@@ -1,60 +1,64 @@
 """Seeded sequences of requests get the same answers here as from the real kube-apiserver."""
 
-import json
-import ssl
+from itertools import starmap
 from random import Random
 
-import httpx
 import pytest
 
-from kube_actors.api import DEFAULT_RELEASE
-from tests.apiserver.differential.comparison import compare
-from tests.apiserver.recorded.asking import HEADERS, furnish, subjects
-from tests.apiserver.recorded.questions import objects
+from kube_actors.api import BUILTIN
+from tests.apiserver.differential.comparison import Played, first_unknown_difference, play, prepare
+from tests.apiserver.differential.record import RECORDING, recorded_seeds
+from tests.apiserver.differential.subjects import all_subjects
+from tests.apiserver.recorded.questions import recording
+from tests.apiserver.recorded.reference import APISERVER, reference_client
 from tests.apiserver.recorded.test_recorded import asker
-from tests.client.real_apiserver import real_apiserver
-from tests.conformance.suite import PROGRAMS
 
 SEEDS = 5
 ROUNDS = 10
-APISERVER = PROGRAMS / "kube-apiserver"
 
 
-def valid_objects():
-    """Return a valid object without metadata of each built-in kind; of some kinds, several."""
-    found = {name: valid for name, (valid, _) in subjects().items() if valid["kind"] != "Thing"}
-    for name, obj in objects().items():
-        valid = {key: value for key, value in obj.items() if key != "metadata"}
-        if valid not in found.values():
-            found[f"{obj['kind']}-{name}"] = valid
-    return found
+def unknown_differences(subject, seeds, real, ours):
+    sequences = zip(seeds, real, ours, strict=True)
+    return list(filter(None, (first_unknown_difference(subject, *each) for each in sequences)))
+
+
+async def compare(real, ours, subject, seeds):
+    played = [await play(client, subject, seeds) for client in (real, ours)]
+    return unknown_differences(subject, seeds, *played)
+
+
+def test_each_stored_kind_has_a_subject():
+    stored = {(each.api_version, each.kind) for each in BUILTIN.all() if "watch" in each.verbs}
+    assert stored <= {(each.valid["apiVersion"], each.kind) for each in all_subjects()}
+
+
+@pytest.mark.system
+@pytest.mark.anyio
+async def test_recorded_sequences_get_the_answers_of_the_real_server():
+    found = []
+    async with asker() as client:
+        await prepare(client)
+        for number, subject in enumerate(all_subjects()):
+            seeds, real = recorded_seeds(number), starmap(Played, recording(RECORDING)[number])
+            found += unknown_differences(subject, seeds, real, await play(client, subject, seeds))
+    assert found == []
 
 
 @pytest.mark.soak
 @pytest.mark.anyio
 @pytest.mark.real_time
-async def test_new_sequences_get_the_answers_of_the_real_server(tmp_path, first_seed):
+async def test_new_sequences_get_the_answers_of_the_real_server(first_seed):
     if not APISERVER.exists():
         pytest.skip("the newest kube-apiserver is not built: run `make conformance`")
-    flags = ("--allow-privileged", "--service-cluster-ip-range=10.96.0.0/16")
-    with real_apiserver(tmp_path, *flags, program=str(APISERVER)) as kubeconfig:
-        options = {
-            "base_url": json.loads(kubeconfig.read_text())["clusters"][0]["cluster"]["server"],
-            "verify": ssl.create_default_context(cafile=tmp_path / "apiserver.crt"),
-            "headers": HEADERS | {"authorization": "Bearer admin"},
-        }
-        async with (
-            httpx.AsyncClient(timeout=60, trust_env=False, **options) as real,
-            asker(release=DEFAULT_RELEASE) as ours,
-        ):
-            await furnish(real)
-            await furnish(ours)
-            subjects_in_turn = [*valid_objects().values()] * ROUNDS
-            Random(first_seed).shuffle(subjects_in_turn)
-            for number, valid in enumerate(subjects_in_turn):
-                start = first_seed + number * SEEDS
-                found = await compare(real, ours, valid, range(start, start + SEEDS))
-                assert found == [], f"SOAK_SEED={first_seed}"
+    async with reference_client() as real, asker() as ours:
+        await prepare(real)
+        await prepare(ours)
+        subjects_in_turn = all_subjects() * ROUNDS
+        Random(first_seed).shuffle(subjects_in_turn)
+        for number, subject in enumerate(subjects_in_turn):
+            start = first_seed + number * SEEDS
+            found = await compare(real, ours, subject, range(start, start + SEEDS))
+            assert found == [], f"SOAK_SEED={first_seed}"
 
 
 @pytest.mark.anyio
@@ -68,5 +72,6 @@ async def test_a_server_that_ignores_an_option_differs_from_a_correct_one(ignore
             return await request(method, url, params=kept, **options)
 
         other.request = without_option
-        found = await compare(correct, other, valid_objects()["ConfigMap"], range(8))
+        config_map = next(each for each in all_subjects() if each.kind == "ConfigMap")
+        found = await compare(correct, other, config_map, range(8))
     assert bool(found) == bool(ignored), found

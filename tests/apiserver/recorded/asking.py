@@ -30,6 +30,16 @@ _THINGS = "/apis/example.com/v1/namespaces/default/things"
 _TIME = re.compile(r"20\d\d-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z| \+0000 UTC)")
 
 
+def schema_of(spec: Object, status: Object) -> Object:
+    """Return the schema of a custom kind whose spec and status have these properties."""
+    schema = spec_schema(**spec)
+    schema["properties"]["status"] = {"type": "object", "properties": status}
+    return schema
+
+
+THING_SCHEMA = schema_of({"replicas": {"type": "integer"}}, {"replicas": {"type": "integer"}})
+
+
 def subjects() -> dict[str, tuple[Object, Ways]]:
     """Return an object without metadata of each kind, and what is asked about it."""
     own = yaml.safe_load((FOLDER / "subjects.yaml").read_text())
@@ -46,14 +56,11 @@ async def furnish(client: httpx.AsyncClient) -> None:
     """Make what the subjects need in a server without controllers."""
     account = {"metadata": {"name": "default"}}
     await client.post("/api/v1/namespaces/default/serviceaccounts", json=account)
-    counted = {"replicas": {"type": "integer"}}
-    await define(client, "Thing", counted, counted)
+    await define(client, "Thing", THING_SCHEMA)
 
 
-async def define(client: httpx.AsyncClient, kind: str, spec: Object, status: Object) -> None:
-    """Have a kind of example.com served, with these properties, a status and a scale."""
-    schema = spec_schema(**spec)
-    schema["properties"]["status"] = {"type": "object", "properties": status}
+async def define(client: httpx.AsyncClient, kind: str, schema: Object) -> None:
+    """Have a kind of example.com served, with a status and a scale."""
     scale = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
     served = version(schema=schema, subresources={"status": {}, "scale": scale})
     plural = f"{kind.lower()}s"

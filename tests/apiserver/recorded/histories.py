@@ -12,7 +12,7 @@ import orjson
 import yaml
 
 from kube_actors.api import Object
-from tests.apiserver.recorded.asking import define
+from tests.apiserver.recorded.asking import define, schema_of
 from tests.apiserver.recorded.questions import FOLDER
 from tests.apiserver.recorded.requests import APPLY, JSON, MERGE, STRATEGIC
 
@@ -37,13 +37,14 @@ keyed:
     properties: {name: *text, zone: {type: string, default: z}, value: *text}
 free: {type: object, x-kubernetes-preserve-unknown-fields: true}
 """)
+SHAPE_SCHEMA = schema_of(_SPEC, {name: _SPEC[name] for name in ("replicas", "set")})
 _MEDIA = {"merge": MERGE, "strategic": STRATEGIC, "replace": JSON}
 _WAYS = ("apply",) * 4 + ("force",) * 4 + ("replace", "merge", "merge", "strategic", "strategic")
 
 
 async def define_shapes(client: httpx.AsyncClient) -> None:
     """Have the custom kind served."""
-    await define(client, "Shape", _SPEC, {name: _SPEC[name] for name in ("replicas", "set")})
+    await define(client, "Shape", SHAPE_SCHEMA)
 
 
 async def histories(client: httpx.AsyncClient, collection: str) -> list[list[Object]]:

@@ -1,18 +1,12 @@
-"""Asks a real kube-apiserver, new and without controllers, and keeps its answers for the tests.
+"""Asks the real kube-apiserver, and keeps its answers for the tests.
 
-    python -m tests.apiserver.recorded.record objects|requests|histories|scenes URL TOKEN
-
-The answers at hand are those of v1.34.3 with ``--allow-privileged`` and these gates, which are open
-in 1.36: ContainerRestartRules, EnvFiles, HostnameOverride, ImageVolume, HPAConfigurableTolerance,
-DeploymentReplicaSetTerminatingReplicas, MutableCSINodeAllocatableCount. The outcomes of
-requests and the histories are those of v1.34.3 with no gate. For the scenes it had the first
-gates, StrictIPCIDRValidation, ``--authorization-mode Node,RBAC``, the plugin NodeRestriction, and
-Services in 10.96.0.0/16.
+python -m tests.apiserver.recorded.record objects|requests|histories|scenes
 """
 
 import lzma
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import anyio
@@ -21,10 +15,12 @@ import orjson
 
 from kube_actors.api import Object
 from kube_actors.api.data import definitions
-from tests.apiserver.recorded.asking import HEADERS, OUTCOMES, furnish, outcomes, subjects
+from tests.apiserver.recorded.asking import OUTCOMES, furnish, outcomes, subjects
 from tests.apiserver.recorded.histories import CHOICES, HISTORIES, define_shapes, histories
 from tests.apiserver.recorded.questions import ANSWERS, Question, answers, objects
+from tests.apiserver.recorded.reference import reference_client
 from tests.apiserver.recorded.scenes.playing import SUBJECTS, outcomes_of, play
+from tests.apiserver.rules.table import kind_of
 from tests.apiserver.world import Answered
 
 Place = list[str | int]
@@ -38,8 +34,6 @@ _SPECIAL = {
     "MicroTime": [],
     "RawExtension": [],
 }
-_REWORDED = ("a qualified name must consist", "a valid label key must consist")
-"""What 1.34 says, and 1.36."""
 # Drivers that have left Kubernetes, or need hardware: no node here has them.
 _DRIVERS = {"awsElasticBlockStore", "azureDisk", "azureFile", "cephfs", "cinder", "fc", "flocker"}
 _DRIVERS |= {"flexVolume", "gcePersistentDisk", "gitRepo", "glusterfs", "iscsi", "quobyte", "rbd"}
@@ -79,10 +73,8 @@ def _changes(schema: Object, tree: Any, place: Place) -> Iterator[tuple[Place, A
                 yield from _changes(inner, tree.get(key), [*place, key])
 
 
-def changes_of(valid: Object) -> Iterator[tuple[Place, Any]]:
+def changes_of(valid: Object, schema: Object) -> Iterator[tuple[Place, Any]]:
     """Yield each change of one field that is tried on a valid object: its place and its value."""
-    group, _, version = valid["apiVersion"].rpartition("/")
-    schema = definitions()[f"io.k8s.api.{group.split('.')[0] or 'core'}.{version}.{valid['kind']}"]
     for key, inner in schema["properties"].items():
         if key not in ("apiVersion", "kind") and (key != "status" or key in valid):
             yield from _changes(inner, valid.get(key), [key])
@@ -90,68 +82,62 @@ def changes_of(valid: Object) -> Iterator[tuple[Place, Any]]:
 
 def _questions(valid: Object) -> Iterator[Question]:
     yield "create", [], None
-    for place, value in changes_of(valid):
+    for place, value in changes_of(valid, definitions()[kind_of(valid).schema]):
         yield "status" if place[0] == "status" else "create", place, value
         if place[0] not in ("status", "metadata") and value in (None, "other", 1, "2Gi"):
             yield "update", place, value
 
 
-async def _record(url: str, token: str) -> None:
-    headers = {"Authorization": f"Bearer {token}"}
-    async with httpx.AsyncClient(base_url=url, headers=headers, verify=False) as client:
-
-        async def ask(method: str, path: str, body: Any = None, query: Any = None) -> Answered:
-            try:
-                got = await client.request(method, path, json=body, params=query)
-            except httpx.RemoteProtocolError:
-                return Answered(500, {"message": "it panics"}, ())
-            warned = (each.removeprefix("299 - ") for each in got.headers.get_list("warning"))
-            return Answered(got.status_code, got.json(), tuple(map(orjson.loads, warned)))
-
-        kept = {}
-        for name, valid in objects().items():
-            questions = list(_questions(valid))
-            pairs = zip(questions, await answers(ask, valid, questions), strict=True)
-            # Of fields that are newer than that server it can say nothing.
-            kept[name] = [
-                (question, [line.replace(*_REWORDED) for line in lines])
-                for question, lines in pairs
-                if lines[0] != "500" and "unknown field" not in "".join(lines)
-            ]
-    ANSWERS.write_bytes(lzma.compress(orjson.dumps(kept)))
+def _save(path: Path, recording: Any) -> None:
+    path.write_bytes(lzma.compress(orjson.dumps(recording)))
 
 
-async def _record_outcomes(url: str, token: str) -> None:
-    headers = HEADERS | {"Authorization": f"Bearer {token}"}
-    async with httpx.AsyncClient(base_url=url, headers=headers, verify=False) as client:
-        await furnish(client)
-        kept = {kind: await outcomes(client, *subject) for kind, subject in subjects().items()}
-    OUTCOMES.write_bytes(lzma.compress(orjson.dumps(kept)))
+async def _record_objects(client: httpx.AsyncClient) -> None:
+    async def ask(method: str, path: str, body: Any = None, query: Any = None) -> Answered:
+        try:
+            got = await client.request(method, path, json=body, params=query)
+        except httpx.RemoteProtocolError:
+            return Answered(500, {"message": "it panics"}, ())
+        warned = (each.removeprefix("299 - ") for each in got.headers.get_list("warning"))
+        return Answered(got.status_code, got.json(), tuple(map(orjson.loads, warned)))
+
+    kept = {}
+    for name, valid in objects().items():
+        questions = list(_questions(valid))
+        pairs = zip(questions, await answers(ask, valid, questions), strict=True)
+        kept[name] = [(question, lines) for question, lines in pairs if lines[0] != "500"]
+    _save(ANSWERS, kept)
 
 
-async def _record_histories(url: str, token: str) -> None:
-    headers = {"Authorization": f"Bearer {token}"}
-    async with httpx.AsyncClient(base_url=url, headers=headers, verify=False) as client:
-        await define_shapes(client)
-        kept = {collection: await histories(client, collection) for collection in CHOICES}
-    HISTORIES.write_bytes(lzma.compress(orjson.dumps(kept)))
+async def _record_requests(client: httpx.AsyncClient) -> None:
+    await furnish(client)
+    _save(OUTCOMES, {kind: await outcomes(client, *each) for kind, each in subjects().items()})
 
 
-async def _record_scenes(url: str, token: str) -> None:
-    headers = HEADERS | {"Authorization": f"Bearer {token}"}
+async def _record_histories(client: httpx.AsyncClient) -> None:
+    await define_shapes(client)
+    _save(HISTORIES, {collection: await histories(client, collection) for collection in CHOICES})
 
+
+async def _record_scenes(client: httpx.AsyncClient) -> None:
     async def record(subject: str) -> None:
-        async with httpx.AsyncClient(base_url=url, headers=headers, verify=False) as client:
-            client.timeout = httpx.Timeout(60)
-            kept = await play(client, subject)
-        outcomes_of(subject).write_bytes(lzma.compress(orjson.dumps(kept)))
+        _save(outcomes_of(subject), await play(client, subject))
 
     async with anyio.create_task_group() as tasks:
         for subject in SUBJECTS:
             tasks.start_soon(record, subject)
 
 
+async def main(name: str) -> None:
+    recorders = {
+        "objects": _record_objects,
+        "requests": _record_requests,
+        "histories": _record_histories,
+        "scenes": _record_scenes,
+    }
+    async with reference_client() as client:
+        await recorders[name](client)
+
+
 if __name__ == "__main__":
-    recorders = {"objects": _record, "requests": _record_outcomes, "histories": _record_histories}
-    recorders["scenes"] = _record_scenes
-    anyio.run(recorders[sys.argv[1]], *sys.argv[2:])
+    anyio.run(main, sys.argv[1])

@@ -14,7 +14,6 @@ import httpx
 import orjson
 import pytest
 
-from kube_actors.api import Release
 from kube_actors.apiserver import StaticToken, create_app
 from tests.apiserver.custom.kinds import site
 from tests.apiserver.memory_store import MemoryStore
@@ -47,12 +46,10 @@ def known_differences() -> dict[str, str]:
 @pytest.mark.parametrize("name", OBJECTS)
 async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name: str) -> None:
     asked, known = recorded(name), known_differences()
-    async with world(store=MemoryStore(), release=Release("1.36")) as w:
+    async with world(store=MemoryStore()) as w:
         found = await answers(w.ask, OBJECTS[name], [question for question, _ in asked])
     for (question, wanted), got in zip(asked, found, strict=True):
         text = spelled(name, question)
-        if name == "csinode":  # Its status is new in the schemas of 1.37.
-            got[:] = [line for line in got if line != "+.status={}"]
         if text in known:
             assert got != wanted, f"no difference any more: {text}"
             assert got[0] == known[text], text
@@ -64,7 +61,6 @@ async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name
 async def asker(**options: Any) -> AsyncIterator[httpx.AsyncClient]:
     """Give an administrator's client at the HTTP door of a server that can serve custom kinds."""
     tokens = {"t": StaticToken("admin", ("system:masters",))}
-    options.setdefault("release", Release("1.36"))
     async with site(store=MemoryStore(), static_tokens=tokens, **options) as w:
         headers = HEADERS | {"authorization": "Bearer t"}
         async with DirectClient(create_app(w.server), headers) as client:
@@ -96,9 +92,8 @@ async def test_a_request_in_any_way_has_the_outcome_that_it_had_there(kind: str)
 
 
 PARTINGS = {
-    "services": (47, 82),
     "deployments": (2, 13),
-    "shapes": (3, 9, 11, 13, 40, 47, 51, 56, 57, 62, 63, 73, 74, 76),
+    "shapes": (3, 9, 11, 13, 40, 47, 51, 56, 57, 62, 63, 73, 76),
 }
 """Seeds whose history goes another way here. There a map or list that has lost its last entry is
 still somebody's, or is null in a custom object; `$patch: delete` in what is new adds it; a null in

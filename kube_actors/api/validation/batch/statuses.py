@@ -38,7 +38,8 @@ def job_status(new: Tree, old: Tree) -> Causes:
         yield Cause.invalid("status.completionTime", ended, "field is immutable")
     rests = spec.get("suspend") or "Suspended" in held
     if before.get("startTime", status.get("startTime")) != status.get("startTime") and not rests:
-        yield Cause.required("status.startTime", "startTime cannot be removed for unsuspended job")
+        detail = "field is immutable for unsuspended job once set"
+        yield Cause.invalid("status.startTime", status.get("startTime"), detail)
     if "SuccessCriteriaMet" in held - holds:
         yield _of_conditions("cannot disable the SuccessCriteriaMet=True condition")
 

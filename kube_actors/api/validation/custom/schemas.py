@@ -86,7 +86,7 @@ def _standard(schema: Schema, place: _SchemaContext) -> Causes:
     if schema.get("default") is not None and place.no_defaults:
         yield Cause.forbidden(f"{path}.default", f"must not be set {place.no_defaults}")
     for key in _UNSUPPORTED:
-        if schema.get(key):
+        if schema.get(key) or (key == "$ref" and key in schema):
             yield Cause.forbidden(f"{path}.{key}", f"{key} is not supported")
     if type_ == "null":
         detail = "type cannot be set to null, use nullable as an alternative"

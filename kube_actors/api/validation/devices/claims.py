@@ -15,6 +15,7 @@ from kube_actors.api.validation.numbers import (
     positive,
     required,
     unchanged,
+    unique_items,
 )
 from kube_actors.api.validation.pods.scheduling import node_selector
 
@@ -38,7 +39,7 @@ def claim(obj: Tree, path: str = "spec.devices") -> Causes:
     devices = obj["spec"]["devices"]
     for key in ("requests", "constraints", "config"):
         yield from at_most(devices, key, path, _ITEMS_MAX)
-    yield from once(devices.get("requests"), f"{path}.requests", "name")
+    yield from unique_items(devices.get("requests"), f"{path}.requests", "name")
     for request, here in each_at(devices, "requests", path):
         yield from _request(request, here)
     known = _request_names(devices)
@@ -48,10 +49,10 @@ def claim(obj: Tree, path: str = "spec.devices") -> Causes:
         yield from unsupported_features(constraint, here)
         name = constraint.get("matchAttribute")
         if name is None:
-            yield Cause.required(f"{here}.matchAttribute")
+            yield Cause.required(here, '"matchAttribute" is required')
             continue
         yield from property_name(name, f"{here}.matchAttribute")
-        if name and "/" not in name:
+        if "/" not in name:
             yield Cause.invalid(f"{here}.matchAttribute", name, "must include a domain")
 
 
@@ -72,7 +73,7 @@ def _request(request: Tree, path: str) -> Causes:
     if "exactly" in request:
         yield from _choice(request["exactly"], f"{path}.exactly")
     yield from at_most(request, "firstAvailable", path, _CHOICES_MAX)
-    yield from once(request.get("firstAvailable"), f"{path}.firstAvailable", "name")
+    yield from unique_items(request.get("firstAvailable"), f"{path}.firstAvailable", "name")
     for choice, here in each_at(request, "firstAvailable", path):
         yield from named(choice["name"], f"{here}.name", names.dns1123_label)
         yield from _choice(choice, here)
@@ -143,7 +144,7 @@ def claim_status(new: Tree, old: Tree) -> Causes:
     status, before = new["status"], old.get("status") or {}
     allocation, consumers = status.get("allocation"), status.get("reservedFor") or []
     yield from at_most(status, "reservedFor", "status", _CONSUMERS_MAX)
-    yield from once(consumers, "status.reservedFor", "uid")
+    yield from unique_items(consumers, "status.reservedFor", "uid")
     for consumer, here in each_at(status, "reservedFor", "status"):
         yield from required(consumer, ("resource", "name", "uid"), here)
     were = {each["uid"] for each in before.get("reservedFor") or ()}

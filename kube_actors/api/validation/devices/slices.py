@@ -8,8 +8,8 @@ from kube_actors.api.validation.numbers import (
     driver_name,
     each_at,
     named,
-    once,
     positive,
+    unique_items,
 )
 from kube_actors.api.validation.pods.scheduling import node_selector
 
@@ -21,6 +21,7 @@ _FEATURES = {
         ("allowMultipleAllocations", "requestPolicy", "capacity", "distinctAttribute"),
         "DRAConsumableCapacity",
     ),
+    **dict.fromkeys(("shareID", "consumedCapacity"), "DRAConsumableCapacity"),
     **dict.fromkeys(
         ("bindsToNode", "bindingConditions", "bindingFailureConditions"),
         "DRADeviceBindingConditions",
@@ -55,7 +56,7 @@ def resource_slice(obj: Tree) -> Causes:
     yield from unsupported_features(spec, "spec", *_PLACES[:3])
     yield from _place(spec)
     yield from at_most(spec, "devices", "spec", _DEVICES_MAX)
-    yield from once(spec.get("devices"), "spec.devices", "name")
+    yield from unique_items(spec.get("devices"), "spec.devices", "name")
     for device, here in each_at(spec, "devices", "spec"):
         yield from _device(device, here)
 
@@ -107,9 +108,7 @@ def _device(device: Tree, path: str) -> Causes:
     for name, each in attributes.items():
         here = f"{path}.attributes[{name}]"
         yield from property_name(name, here)
-        if not each:
-            yield Cause.required(here, "exactly one value must be specified")
-        elif len(each) > 1:
+        if len(each) != 1:
             yield Cause.invalid(here, each, "exactly one value must be specified")
         if len(each.get("string", "")) > _TEXT_MAX:
             yield Cause.too_long(f"{here}.string", _TEXT_MAX)

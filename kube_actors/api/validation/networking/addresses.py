@@ -2,7 +2,7 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
-from kube_actors.api.validation.numbers import named, required, spec_of
+from kube_actors.api.validation.numbers import named, required, spec_of, unchanged
 
 
 def ip_address(obj: Tree) -> Causes:
@@ -15,6 +15,9 @@ def ip_address(obj: Tree) -> Causes:
         yield Cause.required("spec.parentRef")
         return
     yield from required(parent, ("resource", "name"), "spec.parentRef")
+    yield from named(parent.get("group") or None, "spec.parentRef.group", names.dns1123_subdomain)
+    for key in ("resource", "name", "namespace"):
+        yield from named(parent.get(key), f"spec.parentRef.{key}", names.path_segment)
 
 
 def service_cidr(obj: Tree) -> Causes:
@@ -26,3 +29,18 @@ def service_cidr(obj: Tree) -> Causes:
         yield Cause.invalid("spec.cidrs", blocks, "may only hold up to 2 values")
     for index, block in enumerate(blocks):
         yield from named(block, f"spec.cidrs[{index}]", names.cidr)
+    is_valid_pair = len(blocks) == 2 and not any(map(names.cidr, blocks))
+    if is_valid_pair and (":" in blocks[0]) == (":" in blocks[1]):
+        yield Cause.invalid("spec.cidrs", blocks, "may specify no more than one CIDR per IP family")
+
+
+def service_cidr_update(new: Tree, old: Tree) -> Causes:
+    """Validate a ServiceCIDR update, which may only add a CIDR of the other IP family."""
+    blocks, before = spec_of(new).get("cidrs") or [], spec_of(old).get("cidrs") or []
+    if (len(before), len(blocks)) == (1, 2):
+        yield from service_cidr(new)
+    elif len(before) != len(blocks):
+        yield from unchanged(blocks, before, "spec.cidrs")
+        return
+    for index, block in enumerate(before):
+        yield from unchanged(blocks[index], block, f"spec.cidrs[{index}]")

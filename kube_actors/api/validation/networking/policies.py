@@ -46,9 +46,7 @@ def _policy_port(each: Tree, path: str) -> Causes:
         yield Cause.invalid(f"{path}.endPort", end, detail)
     else:
         if end < chosen:
-            yield Cause.invalid(
-                f"{path}.endPort", chosen, "must be greater than or equal to `port`"
-            )
+            yield Cause.invalid(f"{path}.endPort", end, "must be greater than or equal to `port`")
         yield from port(end, f"{path}.endPort")
 
 

@@ -266,7 +266,7 @@ def endpoint_slice(obj: Tree) -> Causes:
 def _endpoint(endpoint: Tree, path: str, kind: Any) -> Causes:
     addresses = endpoint.get("addresses") or []
     if not addresses:
-        yield Cause.required(f"{path}.addresses", "must contain at least 1 address")
+        yield Cause.required(f"{path}.addresses")
     elif len(addresses) > _ADDRESSES_MAX:
         yield Cause.too_many(f"{path}.addresses", len(addresses), _ADDRESSES_MAX)
     rule = names.dns1123_subdomain if kind == "FQDN" else _special_ip

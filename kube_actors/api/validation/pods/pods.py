@@ -81,7 +81,7 @@ def template(tree: Tree | None, path: str) -> Causes:
 def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
     """Validate a pod spec that already has its defaults; ``of_pod`` is false for a template's."""
     mountable: dict[str, Tree] = {}
-    yield from volumes(spec, path, mountable, of_pod=of_pod)
+    yield from volumes(spec, path, mountable)
     yield from _containers(spec, path, mountable)
     yield from device_claims(spec, path)
     if "resources" in spec and spec.get("os") != {"name": "windows"}:
@@ -99,7 +99,7 @@ def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
     for key, rule in _NAMED:
         if spec.get(key):
             yield from named(spec[key], f"{path}.{key}", rule)
-    yield from pod_security(spec, f"{path}.securityContext")
+    yield from pod_security(spec, path)
     yield from host_processes(spec, path)
     if "affinity" in spec:
         yield from affinity(spec["affinity"], f"{path}.affinity")

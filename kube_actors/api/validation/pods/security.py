@@ -18,12 +18,12 @@ _NAMESPACED = {
 }
 
 
-def pod_security(spec: Tree, path: str) -> Causes:
-    """Validate a pod's security context at ``path`` (``validatePodSpecSecurityContext``)."""
-    context = spec.get("securityContext")
+def pod_security(spec: Tree, spec_path: str) -> Causes:
+    """Validate a pod's security context (``validatePodSpecSecurityContext``)."""
+    context, path = spec.get("securityContext"), f"{spec_path}.securityContext"
     if spec.get("shareProcessNamespace") and spec.get("hostPID"):
         detail = "ShareProcessNamespace and HostPID cannot both be enabled"
-        yield Cause.invalid(f"{path}.shareProcessNamespace", True, detail)
+        yield Cause.invalid(f"{spec_path}.shareProcessNamespace", True, detail)
     if not context:
         return
     yield from one_of(context, "fsGroupChangePolicy", path, ("Always", "OnRootMismatch"))
@@ -33,7 +33,7 @@ def pod_security(spec: Tree, path: str) -> Causes:
         if not 0 <= group <= _ID_MAX:
             yield Cause.invalid(here, group, names.out_of_range(0, _ID_MAX))
     yield from one_of(context, "supplementalGroupsPolicy", path, ("Merge", "Strict"))
-    yield from one_of(context, "seLinuxChangePolicy", path, ("Recursive",))
+    yield from one_of(context, "seLinuxChangePolicy", path, ("MountOption", "Recursive"))
     yield from once(context.get("sysctls"), f"{path}.sysctls", "name")
     for sysctl, here in each_at(context, "sysctls", path):
         name = sysctl["name"]

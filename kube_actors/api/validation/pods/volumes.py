@@ -48,16 +48,16 @@ _REQUIRED: dict[str, tuple[str, ...]] = {
     "projected": (),
     "csi": (),
     "ephemeral": ("volumeClaimTemplate",),
-    "image": (),
+    "image": ("reference",),
 }
 _RANKS = {kind: rank for rank, kind in enumerate(_REQUIRED)}
 
 
-def volumes(spec: Tree, path: str, valid: dict[str, Tree], *, of_pod: bool) -> Causes:
+def volumes(spec: Tree, path: str, valid: dict[str, Tree]) -> Causes:
     """Validate a pod's volumes (``ValidateVolumes``).
 
     Each volume without errors is added by name to the dictionary ``valid``, against which the
-    caller can check volume mounts. ``of_pod`` is false for a pod template.
+    caller can check volume mounts.
     """
     for volume, here in each_at(spec, "volumes", path):
         name = volume["name"]
@@ -65,8 +65,6 @@ def volumes(spec: Tree, path: str, valid: dict[str, Tree], *, of_pod: bool) -> C
         causes += named(name, f"{here}.name", names.dns1123_label, required=True)
         if name in valid:
             causes.append(Cause.duplicate(f"{here}.name", name))
-        if of_pod and volume.keys() == {"name", "image"}:
-            causes += required(volume["image"], ("reference",), f"{here}.image")
         if not causes:
             valid[name] = volume
         yield from causes

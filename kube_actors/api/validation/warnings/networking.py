@@ -21,16 +21,13 @@ def address(text: str, path: str) -> Iterator[str]:
     except ValueError:
         return
     four = found if isinstance(found, ipaddress.IPv4Address) else found.ipv4_mapped
-    usual, noun = f"{four or found}{slash}{length}", "CIDR value" if slash else "address"
+    usual, noun = f"{four or found}{slash}{length}", "CIDR value" if slash else "IP address"
     if usual != text and four:
-        yield (
-            f"{path}: non-standard IP {noun} {quote(text)} will be considered invalid in a future "
-            f"Kubernetes release: use {quote(usual)}"
-        )
+        yield f"{path}: non-standard {noun} {quote(text)} is invalid: use {quote(usual)}"
     elif usual != text:
         yield (
-            f"{path}: IPv6 {noun} {quote(text)} should be in RFC 5952 canonical format "
-            f"({quote(usual)})"
+            f"{path}: IPv6 {noun.removeprefix('IP ')} {quote(text)} should be in RFC 5952 "
+            f"canonical format ({quote(usual)})"
         )
 
 
@@ -52,12 +49,16 @@ def service(obj: Object) -> Iterator[str]:
         if spec["sessionAffinity"] != "None":
             yield "spec.SessionAffinity is ignored for headless services"
     yield from addresses(spec, "externalIPs", "spec")
+    if "externalIPs" in spec and spec.get("clusterIP") != "None" and spec["type"] != "ExternalName":
+        yield "spec.externalIPs is deprecated and may no longer be implemented in some clusters"
     yield from address(spec.get("loadBalancerIP", ""), "spec.loadBalancerIP")
     yield from addresses(spec, "loadBalancerSourceRanges", "spec")
     if spec["type"] == "ExternalName" and "externalIPs" in spec:
         yield 'spec.externalIPs is ignored when spec.type is "ExternalName"'
     if spec["type"] != "ExternalName" and "externalName" in spec:
         yield 'spec.externalName is ignored when spec.type is not "ExternalName"'
+    if spec.get("trafficDistribution") == "PreferClose":
+        yield 'spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"'
 
 
 def endpoints(obj: Object) -> Iterator[str]:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from itertools import islice
 
 from kube_actors.api import names
+from kube_actors.api.amounts import read_amounts
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.validation.custom import custom_warnings
 from kube_actors.api.validation.warnings import networking, node_labels, pods, storage
@@ -43,6 +44,8 @@ def _built_in(kind: str, new: Object, old: Object | None) -> Iterator[str]:
             f"metadata.annotations[{_MOUNTABLE}]: deprecated in v1.32+; prefer separate "
             "namespaces to isolate access to mounted secrets"
         )
+    elif kind == "CSIDriver":
+        yield from storage.driver(new["spec"], old["spec"] if old else {})
     if (warn := _ALWAYS.get(kind) or (_NEW.get(kind) if old is None else None)) is not None:
         yield from warn(new)
 
@@ -83,8 +86,20 @@ def _runtime_class(obj: Object) -> Iterator[str]:
         yield from node_labels.label(key, "scheduling.nodeSelector")
 
 
+def _quota(obj: Object) -> Iterator[str]:
+    hard = read_amounts(obj["spec"].get("hard"))
+    for name in ("cpu", "memory", "storage", "ephemeral-storage"):
+        is_short = name in ("cpu", "memory") and f"requests.{name}" not in hard
+        request, limit = name if is_short else f"requests.{name}", f"limits.{name}"
+        if request in hard and limit in hard and hard[request].nano > hard[limit].nano:
+            yield (
+                f"ResourceQuota {request} ({hard[request]}) should be less than "
+                f"{limit} ({hard[limit]})"
+            )
+
+
 Warn = Callable[[Object], Iterator[str]]
-_NEW: dict[str, Warn] = {"Ingress": networking.ingress}
+_NEW: dict[str, Warn] = {"Ingress": networking.ingress, "ResourceQuota": _quota}
 _ALWAYS: dict[str, Warn] = {
     "EndpointSlice": networking.endpoint_slice,
     "Endpoints": networking.endpoints,

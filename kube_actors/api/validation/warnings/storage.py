@@ -63,6 +63,17 @@ def storage_class(obj: Object) -> Iterator[str]:
             yield from node_labels.label(each["key"], f"{here}.key")
 
 
+def driver(spec: Tree, before: Tree) -> Iterator[str]:
+    """Warn about a CSIDriver whose new token requests may end up in logs."""
+    requests = spec.get("tokenRequests")
+    is_new = requests and requests != before.get("tokenRequests")
+    if is_new and "serviceAccountTokenInSecrets" not in spec:
+        yield (
+            "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to "
+            "true to prevent possible logging of tokens in volume attributes"
+        )
+
+
 def secret(obj: Object) -> Iterator[str]:
     """Warn about a TLS Secret without PEM data; the certificate and key are not compared."""
     if obj.get("type") == "kubernetes.io/tls":

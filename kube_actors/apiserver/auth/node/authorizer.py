@@ -42,10 +42,11 @@ class NodeAuthorizer(Authorizer):
 
     def refusal(self, user: User, attributes: Attributes) -> str:
         """Return the reason for denying a request, or "" if there is no specific reason."""
-        absent = self.unresolved(user, attributes.namespace)
-        return "\n".join(
-            filter(None, (self._refusal(user, attributes), absent and f"RBAC: {absent}"))
-        )
+        reasons = {
+            "node": self._refusal(user, attributes),
+            "rbac: RBAC": self.unresolved(user, attributes.namespace),
+        }
+        return "\n".join(f"{source}: {text}" for source, text in reasons.items() if text)
 
     def _refusal(self, user: User, attributes: Attributes) -> str | None:
         node = user.node if self._has_node_rules else None

@@ -1,4 +1,4 @@
-"""Says in what two outcomes differ, beyond what is Go's own or has changed since 1.34."""
+"""Says in what two outcomes differ, beyond what is Go's own."""
 
 import re
 from collections.abc import Iterator
@@ -6,11 +6,9 @@ from collections.abc import Iterator
 from tests.apiserver.recorded.scenes.playing import FOLDER, PANIC
 
 _SAME = {
-    # How Go prints a struct; where 1.34 shows a rule's type, 1.36 shows the value.
+    # How Go prints a struct.
     r"Invalid value: (\[?\{.*?\}\]?|null): ": "Invalid value: ",
     r"Duplicate value: \{.*": "Duplicate value",
-    r'Invalid value: (?:"\w*": |\d+: )?(?=failed rule|said|of \d)': "Invalid value: ",
-    r"a qualified name must consist": "a valid label key must consist",
     r"; resolution errors: .*": "",
     r"(?<=is not allowed to update fields other than )(?s:.*)": "",
     # The order of bindings.
