@@ -49,6 +49,8 @@ async def _version(server: Server, request: Request) -> ApiServerResponse:
         {
             "major": major,
             "minor": minor,
+            "emulationMajor": major,
+            "emulationMinor": minor,
             "gitVersion": text,
             "gitCommit": "0" * 40,  # Git's null ID: clients expect hexadecimal digits.
             "gitTreeState": "clean",

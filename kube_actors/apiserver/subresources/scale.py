@@ -10,7 +10,6 @@ import orjson
 from kube_actors.api import Cause, Kind, Object, errors, quote
 from kube_actors.api.apply import REPLICAS, SCALE, applied, of_scale, of_workload, updated
 from kube_actors.api.copy_on_write import dropped
-from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
 from kube_actors.api.schema import validate_definition
 from kube_actors.api.selectors import from_label_selector, from_labels
 from kube_actors.api.validation import at_path
@@ -25,7 +24,7 @@ from kube_actors.apiserver.verbs.admission import mutate_body
 from kube_actors.apiserver.verbs.field_manager import writer
 from kube_actors.apiserver.verbs.options import APPLY, PATCH_TYPES
 from kube_actors.apiserver.verbs.server_side_apply import configuration
-from kube_actors.apiserver.verbs.updates import checked_name, decode_patch, plan_change
+from kube_actors.apiserver.verbs.updates import checked_name, patcher, plan_change
 
 _DEFINITION = "io.k8s.api.autoscaling.v1.Scale"
 _SCALE = errors.Resource("autoscaling", "scales", "Scale")
@@ -115,14 +114,9 @@ async def patch_scale(call: Call) -> ApiServerResponse:
         wanted, force = configuration(call, SCALE), bool(call.request.query.flag("force"))
         merge = partial(applied, SCALE, wanted=wanted, writer=writer(call), force=force)
         return await _change(call, merge, is_apply=True)
-    body = decode_patch(call.request.body).value
-    if kind == PATCH_TYPES[0]:
-        return await _change(call, lambda scale: json_patch(scale, body))
-    if kind == PATCH_TYPES[1]:
-        return await _change(call, lambda scale: merge_patch(scale, body))
-    if kind == PATCH_TYPES[2]:
-        return await _change(call, lambda scale: strategic_merge_patch(scale, body, call.kind))
-    raise errors.unsupported_media_type((*PATCH_TYPES, APPLY))
+    if kind not in PATCH_TYPES:
+        raise errors.unsupported_media_type((*PATCH_TYPES, APPLY))
+    return await _change(call, patcher(call, SCALE))
 
 
 async def _change(

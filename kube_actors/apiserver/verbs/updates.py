@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from kube_actors.api import Cause, Object, errors
+from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.api.apply import Convert, Writer, is_same, updated
 from kube_actors.api.manifest import (
     Decoded,
@@ -163,38 +163,38 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
 
 async def patch(call: Call) -> ApiServerResponse:
     """Handle a patch and respond with the patched object; raises ``StatusError``."""
-    apply, patch_errors = await call.aside(partial(_patcher, call))
+    apply = await call.aside(partial(patcher, call, call.kind))
     await escalation.catch_up(call)
 
     async def decide(stored: Stored) -> PlannedWrite | None:
         def patched() -> tuple[Object, Object]:
             old = call.served(stored)
-            return old, _checked(call, apply(old), old, patch_errors)
+            return old, apply(old)
 
         await call.prepare(stored.value)
         old, given = await call.aside(patched, stored.value)
         check_versions(call.kind, given, old, patched=True)
         return await plan_update(call, given, old, stored.value)
 
-    stored = await call.change(decide)
-    return call.answer(stored)
+    return call.answer(await call.change(decide))
 
 
-def _patcher(call: Call) -> tuple[Callable[[Object], Object], list[str]]:
-    """Return the function that applies the request's patch, and the patch's duplicate fields.
+def patcher(call: Call, kind: Kind) -> Callable[[Object], Object]:
+    """Return the function that applies the request's patch to a ``kind``, and decodes the result.
 
-    Raises ``StatusError`` 400.
+    Both raise ``StatusError`` 400, and the function also 422.
     """
-    kind, body = media_type(call.request.content_type), call.request.body
-    decoded = decode_patch(body, find_duplicates=finds_duplicates(call.request))
+    type_, body = media_type(call.request.content_type), call.request.body
+    decoded = _decode_patch(body, find_duplicates=finds_duplicates(call.request))
     fields, texts = decoded.value, field_errors(body, (), decoded.duplicates)
-    if kind == PATCH_TYPES[0]:
-        return lambda old: _shallow(json_patch(old, fields)), [f"json patch {t}" for t in texts]
-    if kind == PATCH_TYPES[1]:
+    if type_ == PATCH_TYPES[0]:
+        texts = [f"json patch {text}" for text in texts]
+        return lambda old: _checked(call, kind, _shallow(json_patch(old, fields)), old, texts)
+    if type_ == PATCH_TYPES[1]:
         if not isinstance(fields, dict):
             raise errors.bad_request("error decoding patch: a merge patch must be an object")
-        return lambda old: merge_patch(old, fields), texts
-    return lambda old: strategic_merge_patch(old, fields, call.kind), texts
+        return lambda old: _checked(call, kind, merge_patch(old, fields), old, texts)
+    return lambda old: _checked(call, kind, strategic_merge_patch(old, fields, kind), old, texts)
 
 
 def _shallow(patched: Any) -> Any:
@@ -207,7 +207,7 @@ def _shallow(patched: Any) -> Any:
     return patched
 
 
-def decode_patch(body: bytes, *, find_duplicates: bool = False) -> Decoded:
+def _decode_patch(body: bytes, *, find_duplicates: bool) -> Decoded:
     """Parse the body of a JSON or merge patch; raises ``StatusError`` 400, or 413 if too large."""
     try:
         return decode_json_body(body, find_duplicates=find_duplicates)
@@ -215,18 +215,20 @@ def decode_patch(body: bytes, *, find_duplicates: bool = False) -> Decoded:
         raise errors.bad_request(f"error decoding patch: {error}") from None
 
 
-def _checked(call: Call, patched: Object, old: Object, patch_errors: list[str]) -> Object:
+def _checked(
+    call: Call, kind: Kind, patched: Object, old: Object, patch_errors: list[str]
+) -> Object:
     if not isinstance(patched, dict):
         raise _unfit("the patch result is not an object")
     if (patched.get("apiVersion"), patched.get("kind")) != (old["apiVersion"], old["kind"]):
         raise _unfit("a patch may not change apiVersion or kind")
     validation = field_validation(call.request)
     try:
-        given = structured(patched, call.kind, validation, call.warnings, patch_errors)
+        given = structured(patched, kind, validation, call.warnings, patch_errors)
     except errors.StatusError as error:
         if error.code != 400:
             raise
-        raise _unfit(error.message.split(f"handled as a {call.kind.kind}: ", 1)[-1]) from None
+        raise _unfit(error.message.split(f"handled as a {kind.kind}: ", 1)[-1]) from None
     checked_name(call, given)
     return given
 

@@ -39,6 +39,7 @@ _ALWAYS_ON: Final = _GRADUATED | _words("""
     MatchLabelKeysInPodAffinity MatchLabelKeysInPodTopologySpread
     MatchLabelKeysInPodTopologySpreadSelectorMerge MultiCIDRServiceAllocator
     NodeInclusionPolicyInPodTopologySpread PodDeletionCost PodLevelResources
+    PodLevelResourcesFixDefaulting
     PodObservedGenerationTracking PodSchedulingReadiness PortForwardWebsockets
     PreferSameTrafficDistribution ProcMountType RecoverVolumeExpansionFailure
     RecursiveReadOnlyMounts RelaxedEnvironmentVariableValidation ResourceHealthStatusMessage

@@ -282,3 +282,12 @@ def test_ephemeral_containers_are_only_added() -> None:
         'spec.ephemeralContainers: Forbidden: existing ephemeral containers "debug" may not be '
         "removed\n"
     ]
+
+
+def test_an_error_of_the_stored_object_blocks_no_update_but_a_new_error_does():
+    volumes = "spec.template.spec.volumes"
+    empty_image = {"name": "a", "image": {}}
+    old = stored(at(valid("Deployment"), volumes, [empty_image]))
+    assert updated(at(old, "spec.replicas", 5), old) == []
+    worse = at(old, volumes, [empty_image, empty_image | {"name": "b"}])
+    assert updated(worse, old) == [f"{volumes}[1].image.reference: Required value"]

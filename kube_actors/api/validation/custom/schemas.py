@@ -15,6 +15,7 @@ from kube_actors.api.validation.numbers import one_of
 Schema = Mapping[str, Any]
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 _UNSUPPORTED = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
+_UNSUPPORTED_EVEN_IF_EMPTY = ("additionalItems", "$ref")
 _OWN = frozenset(("metadata", "kind", "apiVersion"))
 _LIST, _KEYS = "x-kubernetes-list-type", "x-kubernetes-list-map-keys"
 _MAP, _EMBEDDED = "x-kubernetes-map-type", "x-kubernetes-embedded-resource"
@@ -86,7 +87,7 @@ def _standard(schema: Schema, place: _SchemaContext) -> Causes:
     if schema.get("default") is not None and place.no_defaults:
         yield Cause.forbidden(f"{path}.default", f"must not be set {place.no_defaults}")
     for key in _UNSUPPORTED:
-        if schema.get(key) or (key == "$ref" and key in schema):
+        if schema.get(key) or (key in schema and key in _UNSUPPORTED_EVEN_IF_EMPTY):
             yield Cause.forbidden(f"{path}.{key}", f"{key} is not supported")
     if type_ == "null":
         detail = "type cannot be set to null, use nullable as an alternative"

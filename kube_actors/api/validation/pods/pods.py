@@ -121,7 +121,8 @@ def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
             yield Cause.invalid(f"{path}.readinessGates[{index}].conditionType", kind, fault)
     for index, alias in enumerate(spec.get("hostAliases") or ()):
         yield from host_alias(alias, f"{path}.hostAliases[{index}]")
-    yield from one_of(spec, "preemptionPolicy", path, ("PreemptLowerPriority", "Never"))
+    policies, is_set = ("PreemptLowerPriority", "Never"), "preemptionPolicy" in spec
+    yield from one_of(spec, "preemptionPolicy", path, policies, required=is_set)
     system = (spec.get("os") or {}).get("name")
     if system == "":
         yield Cause.required(f"{path}.os.name")
