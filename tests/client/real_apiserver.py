@@ -30,7 +30,7 @@ def real_apiserver(directory: Path, *flags: str, program: str | None = None) -> 
         serialization.NoEncryption(),
     )
     (directory / "key").write_bytes(key)
-    (directory / "tokens").write_text("admin,admin,1,system:masters\n")
+    (directory / "tokens").write_text("admin,admin,,system:masters\n")
     port = free_port()
     url = f"https://127.0.0.1:{port}"
     with real_etcd(directory / "etcd") as etcd, (directory / "log").open("wb") as log:

@@ -67,6 +67,8 @@ def _map(shape: Shape, value: dict[str, Any], *, member: bool) -> Fields:
 def _list(shape: Shape, elements: list[Any], *, member: bool) -> Fields:
     item = _item(shape, elements)
     if item.form is Form.MAP:
+        if not all(elements):
+            raise _Unusual
         below: Iterable[Fields] = _alike(item, elements) or [
             _map(item, element, member=True) for element in elements
         ]

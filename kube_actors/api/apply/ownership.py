@@ -107,10 +107,9 @@ def at_birth(kind: Kind, obj: Object) -> Fields:
     metadata = {
         name: value for name, value in obj["metadata"].items() if name not in _SERVERS_NAMES
     }
-    own = {name: value for name, value in obj.items() if name not in _TYPE}
+    reset = reset_fields(kind, "")
+    own = {key: each for key, each in obj.items() if key not in _TYPE and f"f:{key}" not in reset}
     own["metadata"] = metadata
-    if kind.has_status:
-        own.pop("status", None)
     if any(owner.get("controller") for owner in metadata.get("ownerReferences") or ()):
         # A controller creates many objects from one template, so cache the result.
         template = kept_json(own)

@@ -1,5 +1,7 @@
 """Validation of cluster-level kinds: Namespaces, Nodes, PriorityClasses, Leases and Events."""
 
+import re
+
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import known_finalizer, labels
@@ -19,6 +21,7 @@ _SYSTEM_PRIORITIES = {
     "system-node-critical": 2000001000,
     "system-cluster-critical": 2000000000,
 }
+_FEATURE_NAME = re.compile(r"[A-Z][a-zA-Z0-9]*(/[a-zA-Z][a-zA-Z0-9]*)*")
 _TOLERATED = ("key", "operator", "value", "effect")
 
 
@@ -30,7 +33,7 @@ def namespace(obj: Tree) -> Causes:
 
 
 def node(obj: Tree) -> Causes:
-    """Validate a Node (``ValidateNode``): taints, pod CIDRs and non-negative resources."""
+    """Validate a Node (``ValidateNode``): taints, pod CIDRs, resources and declared features."""
     spec = obj.get("spec") or {}
     if "taints" in spec:
         # Taints were once an annotation, and Kubernetes still reports them under metadata.
@@ -45,6 +48,13 @@ def node(obj: Tree) -> Causes:
     for side in ("capacity", "allocatable"):
         for name, amount in (status.get(side) or {}).items():
             yield from quantity(amount, f"status.{side}.{name}")
+    features = status.get("declaredFeatures") or []
+    for index, name in enumerate(features):
+        here = f"status.declaredFeatures[{index}]"
+        if not _FEATURE_NAME.fullmatch(name):
+            yield Cause.invalid(here, name, "must look like MyFeature or MyFeature/mySubFeature")
+        if index and name <= features[index - 1]:
+            yield Cause.invalid(here, name, "list must be sorted alphabetically, without repeats")
 
 
 def node_update(new: Tree, old: Tree) -> Causes:

@@ -1,7 +1,5 @@
 """Validation of status updates: consistent counts and valid addresses."""
 
-import re
-
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.cluster import node
@@ -17,7 +15,6 @@ from kube_actors.api.validation.numbers import (
     unique_items,
 )
 
-_FEATURE_NAME = re.compile(r"[A-Z][a-zA-Z0-9]*(/[a-zA-Z][a-zA-Z0-9]*)*")
 _OF_ALL_REPLICAS = (
     "fullyLabeledReplicas",
     "currentReplicas",
@@ -151,13 +148,6 @@ def machine(new: Tree, old: Tree) -> Causes:
     addresses = new["status"].get("addresses") or []
     for index in repeated((each["type"], each["address"]) for each in addresses):
         yield Cause.duplicate(f"status.addresses[{index}]", addresses[index])
-    features = new["status"].get("declaredFeatures") or []
-    for index, name in enumerate(features):
-        here = f"status.declaredFeatures[{index}]"
-        if not _FEATURE_NAME.fullmatch(name):
-            yield Cause.invalid(here, name, "must look like MyFeature or MyFeature/mySubFeature")
-        if index and name <= features[index - 1]:
-            yield Cause.invalid(here, name, "list must be sorted alphabetically, without repeats")
 
 
 def claim(new: Tree, old: Tree) -> Causes:
