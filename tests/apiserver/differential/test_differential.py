@@ -41,7 +41,7 @@ async def test_recorded_sequences_get_the_answers_of_the_real_server():
         for number, subject in enumerate(all_subjects()):
             seeds, real = recorded_seeds(number), starmap(Played, recording(RECORDING)[number])
             found += unknown_differences(subject, seeds, real, await play(client, subject, seeds))
-    assert found == []
+    assert not found, "\n".join(found)
 
 
 @pytest.mark.soak

@@ -4,8 +4,16 @@ import base64
 import binascii
 
 from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import each_at, once
 
 _SHORTEST_CERTIFICATE_S = 600
+_USAGES = (
+    *("any", "cert sign", "client auth", "code signing", "content commitment", "crl sign"),
+    *("data encipherment", "decipher only", "digital signature", "email protection"),
+    *("encipher only", "ipsec end system", "ipsec tunnel", "ipsec user", "key agreement"),
+    *("key encipherment", "microsoft sgc", "netscape sgc", "ocsp signing", "s/mime"),
+    *("server auth", "signing", "timestamping"),
+)
 _PEM = b"-----BEGIN CERTIFICATE REQUEST-----"
 
 
@@ -17,6 +25,10 @@ def signing_request(obj: Tree) -> Causes:
     spec = obj.get("spec") or {}
     if not spec.get("usages"):
         yield Cause.required("spec.usages")
+    for usage, here in each_at(spec, "usages", "spec"):
+        if usage not in _USAGES:
+            yield Cause.not_supported(here, usage, _USAGES)
+    yield from once(spec.get("usages"), "spec.usages")
     try:
         block = base64.b64decode(spec.get("request") or "")
     except binascii.Error:
