@@ -19,12 +19,11 @@ from kube_actors.api.schema import (
 )
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.request import JSON, YAML, Request
-from kube_actors.apiserver.worker_thread import HEAVY_BYTES, is_heavy
+from kube_actors.apiserver.worker_thread import HEAVY_BYTES, is_heavy, is_heavy_protobuf
 
 ACCEPTED = (JSON, YAML, protobuf.MEDIA_TYPE)
 _YAML_TYPES = frozenset((YAML, "text/yaml", "application/x-yaml"))
-_OPAQUE = _YAML_TYPES | {protobuf.MEDIA_TYPE}
-_OPAQUE_BYTES = 100
+_LIGHT_YAML_BYTES = 100
 _VALIDATIONS = ("Ignore", "Strict", "Warn")
 
 
@@ -49,15 +48,11 @@ def check_small(request: Request, name: str) -> None:
 
 
 def is_heavy_body(request: Request) -> bool:
-    """Check whether the body is expensive enough to decode off the event loop.
-
-    Size predicts the cost only for JSON: short YAML can expand to many values, and in protobuf two
-    bytes make an object.
-    """
-    body = request.body
-    if media_type(request.content_type) in _OPAQUE:
-        return len(body) > _OPAQUE_BYTES
-    return is_heavy(body)
+    """Check whether the body is expensive enough to decode off the event loop."""
+    kind = media_type(request.content_type)
+    if kind in _YAML_TYPES:  # Short YAML can expand to many values.
+        return len(request.body) > _LIGHT_YAML_BYTES
+    return (is_heavy_protobuf if kind == protobuf.MEDIA_TYPE else is_heavy)(request.body)
 
 
 def options_of(request: Request) -> errors.Resource:

@@ -28,6 +28,7 @@ HEAVY_BYTES = 32 * 1024
 # JSON this short has at most 1400 values. Nearly all bodies are shorter and skip the counting.
 LIGHT_BYTES = 4 * 1024
 _MARKS = b",{["
+_PROTOBUF_MARKS = bytes(range(32)) + _MARKS
 _CEL_PACKAGES = (
     "kube_actors.api.cel",
     "kube_actors.api.cel.admission",
@@ -44,10 +45,15 @@ def is_heavy(data: bytes) -> bool:
     return len(data) > HEAVY_BYTES or _values(data) > HEAVY_VALUES
 
 
+def is_heavy_protobuf(data: bytes) -> bool:
+    """Check the same for protobuf, where a short value has a control character as its length."""
+    return len(data) > HEAVY_BYTES or _values(data, _PROTOBUF_MARKS) > HEAVY_VALUES
+
+
 # Cached because one write checks the same stored object several times.
 @lru_cache(maxsize=16)
-def _values(data: bytes) -> int:
-    return len(data) - len(data.translate(None, _MARKS))
+def _values(data: bytes, marks: bytes = _MARKS) -> int:
+    return len(data) - len(data.translate(None, marks))
 
 
 class WorkerThread:
