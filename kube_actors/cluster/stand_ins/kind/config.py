@@ -14,9 +14,9 @@ from kube_actors.cluster.stand_ins.kind.kubeadm import UNSUPPORTED, Registration
 from kube_actors.serialization import Document, Malformed, StrictConverter
 
 _UNSUPPORTED: Final = {
-    "": ("kubeadmConfigPatchesJSON6902", "containerdConfigPatchesJSON6902"),
+    "": ("containerdConfigPatchesJSON6902",),
     "networking": ("disableDefaultCNI", "dnsSearch"),
-    "nodes": ("kubeadmConfigPatchesJSON6902",),
+    "nodes": (),
     "extraMounts": (),
     "extraPortMappings": (),
 }
@@ -25,6 +25,7 @@ _DEFAULTED: Final = (
     *("role", "ipFamily", "apiServerAddress", "kubeProxyMode", "propagation", "protocol"),
 )
 """The fields in which kind reads an empty string as the default."""
+_JSON_PATCHES: Final = "kubeadmConfigPatchesJSON6902"
 _API_PORT: Final = 6443
 _CONVERTER: Final = StrictConverter(camel=True)
 
@@ -171,13 +172,22 @@ def _check_mapping(mapping: _PortMapping, path: str) -> None:
         raise Malformed(f"{path}.listenAddress", problem) from None
 
 
+def _check_json_patches(patches: object, path: str) -> None:
+    if not isinstance(patches, list | None):
+        raise Malformed(path, "expected a list")
+    for number, patch in enumerate(patches or ()):
+        kubeadm.check_json_patch(patch, f"{path}[{number}]")
+
+
 def _supported(data: object, section: str, path: str) -> object:
     """Return a section without its null and its unsupported fields. Raises Malformed."""
     if isinstance(data, list):
         return [_supported(each, section, f"{path}[{index}]") for index, each in enumerate(data)]
     if not isinstance(data, dict):
         return data
-    kept = {}
+    data, kept = dict(data), {}
+    if section in ("", "nodes"):
+        _check_json_patches(data.pop(_JSON_PATCHES, None), f"{path}.{_JSON_PATCHES}".lstrip("."))
     for key, value in data.items():
         where = f"{path}.{key}".lstrip(".")
         if key in _UNSUPPORTED[section]:

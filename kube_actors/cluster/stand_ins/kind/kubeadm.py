@@ -8,7 +8,7 @@ other nodes read only that.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from fnmatch import fnmatchcase
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 import attrs
 
@@ -39,7 +39,8 @@ _HARMLESS: Final = tuple(
         "ClusterConfiguration.": """
             imageRepository *.imageRepository networking.podSubnet networking.serviceSubnet
             apiServer.certSANs apiServer.timeoutForControlPlane etcd.local.dataDir
-            etcd.local.extraArgs.*
+            etcd.local.extraArgs.* scheduler.extraArgs.secure-port
+            controllerManager.extraArgs.secure-port
         """,
         "ClusterConfiguration.*.extraArgs.": f"{_LOGS_AND_RATES} bind-address leader-elect-*",
         f"*.{_KUBELET_FLAG}": f"""
@@ -55,7 +56,13 @@ _HARMLESS: Final = tuple(
     for name in names.split()
 )
 """Patterns of the settings that tune or expose a process which does not exist here."""
-_DNS_DOMAIN: Final = ("ClusterConfiguration.networking.dnsDomain", "cluster.local")
+_ALREADY_SO: Final = {
+    "ClusterConfiguration.networking.dnsDomain": "cluster.local",
+    "KubeletConfiguration.clusterDomain": "cluster.local",
+    "KubeletConfiguration.evictionHard.*": "0%",
+    "KubeletConfiguration.podPidsLimit": -1,
+}
+"""Patterns of other settings, each with the value that describes a cluster here."""
 _EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _CONVERTER: Final = StrictConverter()
 
@@ -78,6 +85,21 @@ class Registration:
     taints: tuple[Object, ...] | None = None
     kubelet_taints: tuple[Object, ...] = ()
     pods: int | None = None
+
+
+@frozen
+class _JsonPatch:
+    group: str
+    version: str
+    kind: str
+    patch: str
+
+
+@frozen
+class _Operation:
+    op: Literal["add", "remove", "replace"]
+    path: str
+    value: Any = None
 
 
 @frozen
@@ -110,11 +132,31 @@ def read_patches(patches: Sequence[Setting], *, joins: bool) -> dict[str, Settin
             if not isinstance(patch, dict) or text_of(patch.get("kind")) not in _API_VERSIONS:
                 raise ValueError(f"expected a patch whose kind is {', '.join(_API_VERSIONS)}")
             kind, version = patch.pop("kind"), patch.pop("apiVersion", None)
-            if version and version not in _API_VERSIONS[kind]:
-                raise ValueError(f"kind skips a patch of {version}: remove its apiVersion")
-            if (kind == _JOIN) == joins:
+            if _applies(kind, version) and (kind == _JOIN) == joins:
                 settings |= {name: Setting(value, origin) for name, value in _leaves(kind, patch)}
     return settings
+
+
+def check_json_patch(entry: object, origin: str) -> None:
+    """Raise Malformed, with the path ``origin``, unless a patch changes only harmless settings."""
+    with _reading(origin):
+        patch = _CONVERTER.read(_JsonPatch, entry)
+        if not _applies(patch.kind, f"{patch.group}/{patch.version}"):
+            return
+        for operation in _CONVERTER.read(tuple[_Operation, ...], parse_document(patch.patch).value):
+            keys = [key for key in operation.path.split("/") if key.strip("-0123456789")]
+            if not _is_harmless(name := ".".join((patch.kind, *keys)), operation.value):
+                raise ValueError(f"{name}: {UNSUPPORTED}")
+
+
+def _applies(kind: str, version: str | None) -> bool:
+    """Return whether kind applies a patch. It skips one for a version that it does not write."""
+    return not version or version in _API_VERSIONS.get(kind, ())
+
+
+def _is_harmless(name: str, value: object) -> bool:
+    unchanged = (pattern for pattern, own in _ALREADY_SO.items() if value == own)
+    return any(fnmatchcase(name, pattern) for pattern in (*_HARMLESS, *unchanged))
 
 
 def _leaves(name: str, value: object) -> Iterator[tuple[str, object]]:
@@ -143,7 +185,7 @@ def read_registration(settings: Mapping[str, Setting]) -> Registration:
     # A flag of the kubelet overrides its configuration file, so flags are read last.
     for name in sorted(settings, key=lambda name: _KUBELET_FLAG in name):
         value, origin = settings[name]
-        if value is None or name.startswith(_API_FLAG) or (name, value) == _DNS_DOMAIN:
+        if value is None or name.startswith(_API_FLAG):
             continue
         with _reading(origin, name):
             if found := next((p for p in _OF_NODE if fnmatchcase(name, p)), None):
@@ -153,7 +195,7 @@ def read_registration(settings: Mapping[str, Setting]) -> Registration:
                 _gates(value)
             elif fnmatchcase(name, "Kube*.featureGates.*"):
                 _gates(f"{name.rpartition('.')[2]}={text_of(value)}")
-            elif not any(fnmatchcase(name, pattern) for pattern in _HARMLESS):
+            elif not _is_harmless(name, value):
                 raise ValueError(UNSUPPORTED)
     return Registration(**fields)
 

@@ -42,6 +42,12 @@ def containerd(text):
     return f"containerdConfigPatches: {json.dumps([text])}"
 
 
+def json_patch(path, version="v1beta3"):
+    operations = f"[{{op: add, path: {path}, value: a}}]"
+    target = {"group": "kubeadm.k8s.io", "version": version, "kind": "ClusterConfiguration"}
+    return f"kubeadmConfigPatchesJSON6902: {json.dumps([target | {'patch': operations}])}"
+
+
 def mapping(fields):
     return f"nodes: [{{extraPortMappings: [{{{fields}}}]}}]"
 
@@ -142,6 +148,12 @@ def test_a_beta_api_is_served_with_its_gate_and_its_version():
         patches("{kind: KubeProxyConfiguration, metricsBindAddress: 0.0.0.0}"),
         patches("{kind: KubeletConfiguration, featureGates: {KubeletInUserNamespace: true}}"),
         patches(kubelet_flags("Init", "{authorization-mode: AlwaysAllow}")),
+        patches("{kind: ClusterConfiguration, scheduler: {extraArgs: {secure-port: '10259'}}}"),
+        patches("{kind: KubeletConfiguration, evictionHard: {nodefs.available: 0%}}"),
+        patches("{kind: KubeletConfiguration, podPidsLimit: -1, clusterDomain: cluster.local}"),
+        patches("{kind: KubeletConfiguration, apiVersion: kubelet.config.k8s.io/v1, maxPods: 1}"),
+        json_patch("/apiServer/certSANs/-"),
+        json_patch("/networking/dnsDomain", version="v1beta2"),
     ],
 )
 def test_a_harmless_setting_changes_nothing(text):
@@ -175,7 +187,12 @@ def test_a_harmless_setting_changes_nothing(text):
         (patches("{kind: KubeletConfiguration, maxPods: many}"), "maxPods"),
         (patches("{kind: KubeletConfiguration, featureGates: {A: true}}"), "A=true"),
         (patches("{kind: ClusterConfiguration, networking: {dnsDomain: a}}"), "dnsDomain"),
-        (patches("{kind: InitConfiguration, apiVersion: kubeadm.k8s.io/v1beta2}"), "v1beta2"),
+        (patches("{kind: KubeletConfiguration, evictionHard: {nodefs.available: 5%}}"), "nodefs"),
+        (patches("{kind: KubeletConfiguration, podPidsLimit: 100}"), "podPidsLimit"),
+        (api_flags("{secure-port: '443'}"), "secure-port"),
+        (json_patch("/networking/dnsDomain"), r"JSON6902\[0\].*networking.dnsDomain"),
+        (json_patch("[]"), r"JSON6902\[0\].*path"),
+        (f"nodes: [{{{json_patch('/apiServer')}}}]", r"nodes\[0\].*JSON6902\[0\].*apiServer"),
         (patches("{kind: InitConfig}"), "whose kind is"),
         (patches("a: ["), r"kubeadmConfigPatches\[0\].*YAML"),
         (containerd(f'[{REGISTRY}.mirrors."docker.io"]\nendpoint = []'), "mirrors.docker.io"),
