@@ -8,12 +8,13 @@ each other only if their nodes run on the same host.
 import logging
 import os
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Self
 
 import anyio
 import attrs
+import orjson
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import (
@@ -27,9 +28,9 @@ from kube_actors.actor import (
     TcpNetwork,
 )
 from kube_actors.actor.loop import HostClock
-from kube_actors.api import StatusError, has_condition
+from kube_actors.api import DEFAULT_RELEASE, Release, StatusError, has_condition, release_of
 from kube_actors.apiserver.faults import FaultRuleSet
-from kube_actors.client import Client
+from kube_actors.client import ApiRequest, Client
 from kube_actors.cluster.addresses import SIMULATED_PLAN, probe_cluster_dns, real_plan
 from kube_actors.cluster.assembly import RESTARTS_MAX
 from kube_actors.cluster.config.nodes import CRI_SOCKET, Isolation, NodeSpec, RuntimeName
@@ -47,6 +48,7 @@ from kube_actors.cluster.shutdown import ShutdownRecord, stopping_containers
 from kube_actors.node.images import Image, ImagePolicy
 
 READY_POLL_S = 0.05
+_RETRY_S = 0.5
 
 
 @frozen(kw_only=True)
@@ -176,9 +178,8 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
                     await self.network.wait_for(*plan.apiservers)
                     # A master binds the DNS port before it connects to its peers.
                     block = real_plan(options.pki.block())
-                    known = attrs.evolve(
-                        plan, dns=await probe_cluster_dns(block) if plan.real else ()
-                    )
+                    dns = await probe_cluster_dns(block) if plan.real else ()
+                    known = attrs.evolve(plan, dns=dns, release=await self._release())
                     await run_node(system, known, machine, directory, options.images, actor)
 
                 root.start(Child(plan.name, run, passivates=True))
@@ -189,6 +190,19 @@ class NodeProcess(anyio.AsyncContextManagerMixin):
                         yield self
                     finally:
                         shutdown.note_stop([machine], faults.powered_off)
+
+    async def _release(self) -> Release:
+        """Wait until an API server responds, and return its version of Kubernetes."""
+        while True:
+            with suppress(ActorError):
+                response = await self.client.transport.request(ApiRequest("GET", "/version"))
+                if response.status == 200:
+                    break
+            await anyio.sleep(_RETRY_S)
+        try:
+            return release_of(orjson.loads(response.body)["gitVersion"])
+        except ValueError:
+            return DEFAULT_RELEASE  # During an upgrade, a master can be newer than this process.
 
     def _plan(self, apiservers: Sequence[Address]) -> NodePlan:
         options = self.options
