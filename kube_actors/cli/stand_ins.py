@@ -37,8 +37,10 @@ def tool_of(options: ClusterOptions) -> Envtest | Kind:
         with as_usage_error(InvalidConfig):
             return _kind(options)
     _reject_options_except("controllers", reason="the suite configures each of its control planes")
+    is_chosen = options.is_given("kubernetes_version")
+    release = release_of(options["kubernetes_version"]) if is_chosen else None
     with as_usage_error(InvalidConfig):
-        return Envtest(options.controllers(), release=release_of(options["kubernetes_version"]))
+        return Envtest(options.controllers(), release=release)
 
 
 def _kind(options: ClusterOptions) -> Kind:

@@ -5,6 +5,7 @@ in memory. The ``etcd`` only responds to health checks, takes that store down wh
 keeps a snapshot of the store while the suite restarts its API server.
 """
 
+import os
 import re
 import shutil
 import ssl
@@ -20,7 +21,7 @@ import anyio
 import attrs
 
 from kube_actors._base.frozen import define
-from kube_actors.api import DEFAULT_RELEASE, Release
+from kube_actors.api import DEFAULT_RELEASE, Release, release_of
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.cluster.cluster import Cluster
@@ -50,6 +51,9 @@ _EVENT_TURNS: Final = 3
 
 With more, a cached read would miss a write less often than under envtest, and hide that race.
 """
+_VERSION: Final = "ENVTEST_K8S_VERSION"
+"""The variable in which kubebuilder's Makefiles have the version for ``setup-envtest``."""
+_EXPORTED_VERSION: Final = f"KUBE_ACTORS_{_VERSION}"
 _NOT_THE_API: Final = (
     "this etcd is a stand-in of kube_actors, and responds only to /health; the objects of its API "
     "server are not stored here"
@@ -68,15 +72,16 @@ class _Etcd:
 class Envtest:
     """The programs of envtest. Each control plane runs the built-in ``controllers``, or none.
 
-    ``on_start`` gets each control plane before the control plane serves its first request. Raises
-    InvalidConfig if a controller is unknown.
+    ``on_start`` gets each control plane before the control plane serves its first request.
+    ``release`` is the version that the user has chosen; without it, the suite's Makefile chooses.
+    Raises InvalidConfig if a controller is unknown.
     """
 
     def __init__(
         self,
         controllers: Sequence[str] = (),
         on_start: Callable[[Cluster], object] = lambda cluster: None,
-        release: Release = DEFAULT_RELEASE,
+        release: Release | None = None,
     ) -> None:
         self._on_start, self._release = on_start, release
         self._controllers = ClusterConfig(controllers=tuple(controllers or ["-*"])).controllers
@@ -102,7 +107,11 @@ class Envtest:
         if kubectl := shutil.which("kubectl"):
             (scripts / "kubectl").unlink()
             (scripts / "kubectl").symlink_to(Path(kubectl).absolute())
+        # setup-envtest does not pass its version on. make reads this as an assignment on its
+        # command line, so it exports the expanded value to every recipe.
+        export = f"{_EXPORTED_VERSION}=$$({_VERSION})"
         return {
+            "MAKEFLAGS": f"{os.environ.get('MAKEFLAGS', '')} {export}".strip(),
             # These two take precedence over the KUBEBUILDER_ASSETS that a Makefile sets.
             "TEST_ASSET_ETCD": str(scripts / "etcd"),
             "TEST_ASSET_KUBE_APISERVER": str(scripts / "kube-apiserver"),
@@ -138,7 +147,8 @@ class Envtest:
         if {"--help", "-h", "--version"} & {*invocation.arguments}:
             await invocation.print(_HELP)
             return 0
-        flags = read_apiserver_flags(invocation.arguments, invocation.directory, self._release)
+        release = self._release or _release_of_makefile(invocation.environment)
+        flags = read_apiserver_flags(invocation.arguments, invocation.directory, release)
         if switch := re.search(r"api/(all|alpha|beta)(?!=[f0])", " ".join(invocation.arguments)):
             invocation.report(
                 f"warning: --runtime-config {switch[0]} adds only the alpha and beta APIs that "
@@ -184,6 +194,21 @@ class Envtest:
         settings = {**flags.settings, "standalone": True, "unenforced": {}}
         cluster._plan = attrs.evolve(cluster._plan, api_settings=settings)
         return cluster
+
+
+def _release_of_makefile(environment: Mapping[str, str]) -> Release:
+    """Return the version that the suite asks of ``setup-envtest``, or the default.
+
+    Raises Refused.
+    """
+    selector = (environment.get(_EXPORTED_VERSION) or environment.get(_VERSION, "")).strip()
+    if selector in ("", "latest", "latest-on-disk"):
+        return DEFAULT_RELEASE
+    try:
+        # A selector such as 1.35.x, 1.35.*! or ~1.35.1 allows several patches of one version.
+        return release_of(re.sub(r"^~|(\.[x*])?!?$", "", selector))
+    except ValueError as error:
+        raise Refused(f"{_VERSION}: {error}; --kubernetes-version overrides it") from None
 
 
 async def _stop_store_with(etcd: _Etcd, cluster: Cluster) -> None:

@@ -133,7 +133,7 @@ async def _run(
                 tap.attach(cluster)
                 yield cluster
 
-        envtest = Envtest(on_start=tap.attach, release=release)
+        envtest = Envtest(on_start=tap.attach, release=clusters.release)
         kind = Kind(running, clusters.nodes, clusters.release)
         stand_ins = _StandIns(envtest, kind, test.variables)
         environment = await stack.enter_async_context(

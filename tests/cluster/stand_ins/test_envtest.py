@@ -1,6 +1,7 @@
 """The stand-ins for etcd and kube-apiserver, started as envtest starts the real programs."""
 
 import os
+import shutil
 import ssl
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
@@ -10,6 +11,7 @@ import httpx
 import pytest
 
 from kube_actors import Cluster
+from kube_actors.api import DEFAULT_RELEASE, Release
 from kube_actors.cluster.kind_replacement import Hiding
 from kube_actors.cluster.stand_ins import Envtest, serving
 from kube_actors.cluster.stand_ins.envtest import _events_first
@@ -369,6 +371,48 @@ async def test_a_taken_port_and_a_second_api_server_on_one_etcd_are_refused(tmp_
             assert await names(client, CONFIG_MAPS) == []
     assert f"cannot listen on 127.0.0.1:{environment.port}" in served.reports[0]
     assert "second API server" in served.reports[1]
+
+
+async def variables_of_recipe(served, version):
+    """Return the variables that make gives to a test target like kubebuilder's."""
+    if not shutil.which("make"):
+        pytest.skip("needs make")
+    makefile = f"test:\n\t@env\nENVTEST_K8S_VERSION ?= $(shell echo '{version}')\n"
+    done = await anyio.run_process(
+        ["make", "-f", "-"], input=makefile.encode(), env=served.variables
+    )
+    pairs = (line.partition("=") for line in done.stdout.decode().splitlines())
+    return {name: value for name, _, value in pairs if "ENVTEST" in name}
+
+
+@pytest.mark.parametrize(
+    ("asked", "chosen", "expected"),
+    [
+        ("1.35", None, "v1.35.0"),
+        ("1.36.x!", None, "v1.36.0"),
+        ("latest", None, str(DEFAULT_RELEASE)),
+        ("1.31.0", Release("1.34"), "v1.34.0"),
+    ],
+)
+async def test_the_version_is_the_makefiles_unless_the_user_has_chosen_one(
+    tmp_path, monkeypatch, asked, chosen, expected
+):
+    async with stand_ins(tmp_path, Envtest(release=chosen)) as served:
+        for name, value in (await variables_of_recipe(served, asked)).items():
+            monkeypatch.setenv(name, value)
+        async with served.environment().running() as client:
+            assert (await client.get("/version")).json()["gitVersion"] == expected
+
+
+async def test_a_makefiles_unsupported_version_is_refused_by_name(tmp_path, monkeypatch):
+    async with stand_ins(tmp_path) as served:
+        for name, value in (await variables_of_recipe(served, "1.31.0")).items():
+            monkeypatch.setenv(name, value)
+        with anyio.fail_after(30):
+            await served.run_apiserver(*served.environment().flags())
+    (report,) = served.reports
+    assert "ENVTEST_K8S_VERSION: Kubernetes 1.31 is not supported" in report
+    assert "--kubernetes-version" in report
 
 
 async def test_the_command_cannot_reach_the_users_cluster(tmp_path, monkeypatch):
