@@ -4,6 +4,7 @@ The pod stays encoded, in bytes shared with the informer. Backoffs and problems 
 first use.
 """
 
+import anyio
 import orjson
 from attrs import field
 
@@ -60,6 +61,7 @@ class PodEntry:
     - ``allocation``: the resources allocated to the pod; None until it is admitted.
     - ``pending_post_start``: containers whose postStart hook has not succeeded, with the error if
       it failed.
+    - ``refresh_is_due``: a refresh of the volumes is scheduled, and has not yet read anything.
     """
 
     uid: str
@@ -95,6 +97,14 @@ class PodEntry:
     unsignalled: dict[str, bool] | None = None
     pending_post_start: dict[str, str] | None = None
     resolved: dict[Reference, Object] | None = None
+    refresh_is_due: bool = False
+    _volume_lock: anyio.Lock | None = field(default=None, init=False)
+
+    def volume_lock(self) -> anyio.Lock:
+        """Return the lock under which the pod's volumes are set up, refreshed or removed."""
+        if self._volume_lock is None:
+            self._volume_lock = anyio.Lock(fast_acquire=True)
+        return self._volume_lock
 
     def apply_update(self, record: CacheEntry) -> bool:
         """Store a pod update from the informer, and return whether the kubelet needs to act on it.

@@ -20,7 +20,7 @@ from kube_actors.node.pods.claims import ClaimNotMountable, claim_of, claimed_vo
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.host_paths import NodeFileSystem
 from kube_actors.node.pods.managed_files import managed_mounts
-from kube_actors.node.pods.referenced_objects import ReferencedObjects
+from kube_actors.node.pods.referenced_objects import ReferencedObjects, ReferencesUnavailable
 from kube_actors.node.pods.required_objects import missing_in_volumes, volume_references
 from kube_actors.node.pods.tokens import TokenUnavailable
 from kube_actors.node.runtimes import ExternalRuntime, MemoryVolume, Mount, RunsPrograms
@@ -41,6 +41,9 @@ from kube_actors.serialization import remove_tree
 _MEDIA = (None, "", "Memory")
 _ENV_FILE_BYTES_MAX = 256 * 1024
 _SHARED_MEMORY = "/dev/shm"
+
+type _Contents = Mapping[str, Mapping[str, File]]
+"""The files of volumes that are filled from the API, by volume name and path."""
 
 
 class VolumeProblem(Exception):
@@ -91,15 +94,35 @@ class VolumeMounter:
     async def write(self, entry: PodEntry, pod: Object) -> None:
         """Create the pod's volumes, or bring their contents up to date.
 
+        Once the pod has a sandbox, a volume whose contents cannot be had keeps its files, and the
+        error is raised after the other volumes are written.
+
         Raises VolumeProblem, MissingReference, ReferencesUnavailable, ValueError or OSError.
         """
-        directory = self.pod_directory(entry)
-        if directory is None:
-            if self._programs is not None and self.mounts_for(pod):
-                await self._provide(self._programs, entry, pod)
+        if not self.mounts_for(pod):
             return
+        is_new = self._config.runtime.sandbox(entry.uid) is None
+        files: dict[str, dict[str, File]] = {}
+        problems: list[Exception] = []
+        for volume in filter(has_files, pod["spec"].get("volumes") or ()):
+            try:
+                files[volume["name"]] = await self._contents(entry, pod, volume, not is_new)
+            except (VolumeProblem, ReferencesUnavailable, ValueError) as problem:
+                if is_new:
+                    raise
+                problems.append(problem)
+        if directory := self.pod_directory(entry):
+            await self._write_to_disk(directory, entry, pod, files, is_new)
+        elif self._programs is not None:
+            await self._provide(self._programs, entry, pod, files)
+        if problems:
+            raise problems[0]
+
+    async def _write_to_disk(
+        self, directory: Path, entry: PodEntry, pod: Object, files: _Contents, is_new: bool
+    ) -> None:
         await self.find_claimed(entry, pod)
-        wanted: dict[Path, dict[str, File]] = {}
+        wanted = {directory / "volumes" / segment(name): each for name, each in files.items()}
         empty: list[Path] = []
         for volume in pod["spec"].get("volumes") or ():
             place = directory / "volumes" / segment(volume["name"])
@@ -117,14 +140,12 @@ class VolumeMounter:
                     volume["name"], f"{kind} volumes are not supported on this node"
                 )
             if has_files(volume):
-                wanted[place] = await self._contents(entry, pod, volume)
-            elif (medium := (volume.get("emptyDir") or {}).get("medium")) not in _MEDIA:
+                continue
+            if (medium := (volume.get("emptyDir") or {}).get("medium")) not in _MEDIA:
                 raise _set_up_error(volume["name"], f'unknown storage medium "{medium}"')
-            else:
-                empty.append(place)
+            empty.append(place)
         group = (pod["spec"].get("securityContext") or {}).get("fsGroup")
         # Before the sandbox, these can only be left from before the node's restart.
-        is_new = self._config.runtime.sandbox(entry.uid) is None
         lost = [*wanted, *(each.place for each in self.in_memory(entry, pod))] if is_new else []
         if wanted or empty:
             await run_in_thread(_write, wanted, empty, lost, group, self._for_owner)
@@ -139,8 +160,9 @@ class VolumeMounter:
             if missing := missing_in_volumes(pod, objects):
                 raise VolumeProblem(next(iter(missing)))
 
-    async def _provide(self, programs: RunsPrograms, entry: PodEntry, pod: Object) -> None:
-        files: dict[str, dict[str, tuple[bytes, int]]] = {}
+    async def _provide(
+        self, programs: RunsPrograms, entry: PodEntry, pod: Object, files: _Contents
+    ) -> None:
         shared: dict[str, tuple[str, ...]] = {}
         for volume in pod["spec"].get("volumes") or ():
             name = volume["name"]
@@ -152,12 +174,13 @@ class VolumeMounter:
                 shared[name] = await self._storage_keys(entry, found)
             elif "hostPath" in volume:
                 shared[name] = (self._host_key(volume["hostPath"]),)
-            elif has_files(volume):
-                made = await self._contents(entry, pod, volume)
-                files[name] = {path: (file.data, file.mode) for path, file in made.items()}
-            elif "emptyDir" not in volume:
+            elif "emptyDir" not in volume and not has_files(volume):
                 raise _set_up_error(name, "a simulated node cannot mount this kind of volume")
-        programs.provide(pod, files, shared)
+        projected = {
+            name: {path: (file.data, file.mode) for path, file in each.items()}
+            for name, each in files.items()
+        }
+        programs.provide(pod, projected, shared)
 
     async def _storage_keys(self, entry: PodEntry, claim: Object) -> tuple[str, ...]:
         """Return the storage keys of a bound claim; see ``RunsPrograms.provide``."""
@@ -192,10 +215,10 @@ class VolumeMounter:
             self._claimed[entry.uid] = known
 
     async def _contents(
-        self, entry: PodEntry, pod: Object, volume: dict[str, Any]
+        self, entry: PodEntry, pod: Object, volume: dict[str, Any], is_refresh: bool
     ) -> dict[str, File]:
         config, referenced = self._config, self._referenced
-        objects = await referenced.mounted(entry, references(volume))
+        objects = await referenced.mounted(entry, references(volume), is_refresh=is_refresh)
         bundles = await referenced.bundles(entry) if has_bundles(volume) else ()
         known = Sources(objects, (), config.capacity, config.node_ip, entry.ip, bundles=bundles)
         token_requests = tokens(volume)
@@ -218,8 +241,6 @@ class VolumeMounter:
         self.watch(entry, pod)
         for volume in pod["spec"].get("volumes") or ():
             self._referenced.certificates.follow(pod, volume["name"], certificates(volume))
-        if any(map(tokens, pod["spec"].get("volumes") or ())):
-            self._referenced.tokens.follow(entry.uid)
 
     def mounts(
         self, entry: PodEntry, pod: Object, container: dict[str, Any], env: Mapping[str, str]

@@ -75,15 +75,19 @@ class ReferencedObjects:
         return found
 
     async def mounted(
-        self, entry: PodEntry, references: Iterable[Reference]
+        self, entry: PodEntry, references: Iterable[Reference], *, is_refresh: bool
     ) -> dict[Reference, Object]:
-        """Fetch the referenced objects like ``objects``, but use the watch cache if possible."""
+        """Fetch the referenced objects like ``objects``, but use the watch cache if possible.
+
+        A new pod asks the API server for what the cache lacks, because it may just have been
+        created. A refresh believes the cache, whose next change causes another refresh.
+        """
         found: dict[Reference, Object] = {}
         for reference in references:
             mounted = self._mounted.get((entry.namespace, reference))
             if mounted and (shown := mounted.informer.stored(entry.namespace, reference.name)):
                 found[reference] = shown
-            else:
+            elif not (is_refresh and mounted and mounted.informer.synced):
                 found |= await self.objects(entry, (reference,))
         return found
 
@@ -151,13 +155,18 @@ class ReferencedObjects:
         )
         mounted = _WatchedObject(informer)
 
-        def notify(old: object, new: object) -> None:
+        def notify(old: object = None, new: object = None) -> None:
             for uid in list(mounted.pods):
                 self._changed(uid)
 
+        def notify_if_absent() -> None:
+            # A pod may have read the object before the watch began, and no event reports that.
+            if not informer.values():
+                notify()
+
         async def follow() -> None:
             with mounted.scope:
-                await informer.run()
+                await informer.run(notify_if_absent)
 
         informer.subscribe(notify)
         self._tasks.start_soon(follow)

@@ -73,11 +73,6 @@ class PodTokens:
         self._renew_at(uid, cached, min(issued.renew_s for issued in cached.tokens.values()))
         return {token: issued.text for token, issued in cached.tokens.items()}
 
-    def follow(self, uid: str) -> None:
-        """Trigger token renewal for a pod that an earlier kubelet started."""
-        if uid not in self._by_pod:
-            self._changed(uid)
-
     def forget(self, uid: str) -> None:
         """Drop a pod's tokens and stop renewing them."""
         cached = self._by_pod.pop(uid, None)

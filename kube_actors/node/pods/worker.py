@@ -5,6 +5,7 @@ repeats if events arrive meanwhile. Plans are not stored: after a crash the next
 the runtime's state.
 """
 
+from contextlib import AbstractAsyncContextManager, nullcontext
 from math import inf
 from typing import Any
 
@@ -161,16 +162,28 @@ class PodWorker:
         """Resume the volume watches of a pod that an earlier kubelet started."""
         if self._volumes.mounts_for(pod):
             self._volumes.adopt(entry, pod)
+            self.files_changed(entry.uid)
 
     def files_changed(self, uid: str) -> None:
         """Schedule a refresh of a pod's volumes, because their sources have changed."""
         entry = self._pods.get(uid)
-        if entry is not None and not self._queue.closed:
+        if entry is not None and not self._queue.closed and not entry.refresh_is_due:
+            entry.refresh_is_due = True
             self._tasks.start_soon(self._refresh_volumes, entry)
+
+    def _volumes_locked(self, entry: PodEntry, pod: Object) -> AbstractAsyncContextManager[None]:
+        """Keep refreshes waiting, so that older contents never replace newer ones."""
+        return entry.volume_lock() if self._volumes.mounts_for(pod) else nullcontext()
 
     async def _refresh_volumes(self, entry: PodEntry) -> None:
         """Something the pod mounts has changed: bring its files up to date."""
-        if self._runtime.sandbox(entry.uid) is not None and not entry.gone:
+        async with self._volumes_locked(entry, entry.object()):
+            entry.refresh_is_due = False
+            if self._runtime.sandbox(entry.uid) is None or entry.gone:
+                # Retry the sandbox: the object that it was waiting for may exist now.
+                entry.sandbox_problem = None
+                self._queue.enqueue(entry.uid)
+                return
             try:
                 await self._volumes.write(entry, entry.object())
             except (
@@ -181,10 +194,6 @@ class PodWorker:
                 ValueError,
             ) as error:
                 self._events.record(entry, "Warning", "FailedMount", str(error))
-        else:
-            # Retry the sandbox: the object that it was waiting for may exist now.
-            entry.sandbox_problem = None
-            self._queue.enqueue(entry.uid)
 
     async def _sync_once(self, entry: PodEntry) -> bool:
         """Compute and execute one plan for the pod; return whether any action was done."""
@@ -315,7 +324,8 @@ class PodWorker:
                 if observed.sandbox is not None:
                     text = "Pod sandbox changed, it will be killed and re-created."
                     self._events.record(entry, "Normal", "SandboxChanged", text)
-                await self._run_sandbox(entry, pod)
+                async with self._volumes_locked(entry, pod):
+                    await self._run_sandbox(entry, pod)
             case Pull():
                 await self._starter.pull(entry, pod, action)
             case Start():
@@ -331,9 +341,9 @@ class PodWorker:
                 self._addresses.release(entry.uid)
                 self.attachments.unmount(entry)
             case Reclaim():
-                await self._clean_up(entry)
+                await self._clean_up(entry, pod)
             case Finish():
-                return await self._finish(entry)
+                return await self._finish(entry, pod)
         return True
 
     async def _run_sandbox(self, entry: PodEntry, pod: Object) -> None:
@@ -349,8 +359,8 @@ class PodWorker:
             if self._config.awaits_attachments and not self._runtime.uses_files:
                 await self.attachments.mount(entry, pod)
             if self._volumes.mounts_for(pod):
-                await self._volumes.write(entry, pod)
                 self._volumes.watch(entry, pod)
+                await self._volumes.write(entry, entry.object())
             else:
                 await self._volumes.require_sources(entry, pod)
             entry.sandbox_problem = None
@@ -411,8 +421,6 @@ class PodWorker:
         retry_at = self._clock.now() + self._config.retry_s
         entry.sandbox_problem = Problem(reason, message, retry_at)
         self._events.record(entry, "Warning", reason, message)
-        if self._volumes.mounts_for(entry.object()):
-            self._volumes.watch(entry, entry.object())
 
     async def _forget_old_runs(self, entry: PodEntry, name: str) -> None:
         runs = [run for run in self._runtime.containers(entry.uid) if run.name == name]
@@ -452,11 +460,11 @@ class PodWorker:
             entry.unsignalled[run_id] = False
             self._queue.enqueue(entry.uid)
 
-    async def _finish(self, entry: PodEntry) -> bool:
+    async def _finish(self, entry: PodEntry, pod: Object) -> bool:
         """Clean up and delete a terminated pod; return False while waiting for the API server."""
         now = self._clock.now()
         if entry.gone:
-            await self._clean_up(entry)
+            await self._clean_up(entry, pod)
             self._forget(entry)
             return True
         if entry.pending_status is not None:
@@ -464,7 +472,7 @@ class PodWorker:
         if entry.finish_at > now:
             self._queue.enqueue_at(entry, entry.finish_at)
             return False
-        await self._clean_up(entry)
+        await self._clean_up(entry, pod)
         entry.finish_at = now + self._config.retry_s
         try:
             await self._client.delete(
@@ -482,13 +490,14 @@ class PodWorker:
         self._queue.enqueue_at(entry, entry.finish_at)
         return False
 
-    async def _clean_up(self, entry: PodEntry) -> None:
-        sandbox = self._runtime.sandbox(entry.uid)
-        if sandbox is not None:
-            await self._runtime.remove_sandbox(entry.uid)
-            if sandbox.state is not SandboxState.STOPPED:
-                self._addresses.release(entry.uid)
-        self._volumes.remove(entry)
+    async def _clean_up(self, entry: PodEntry, pod: Object) -> None:
+        async with self._volumes_locked(entry, pod):
+            sandbox = self._runtime.sandbox(entry.uid)
+            if sandbox is not None:
+                await self._runtime.remove_sandbox(entry.uid)
+                if sandbox.state is not SandboxState.STOPPED:
+                    self._addresses.release(entry.uid)
+            self._volumes.remove(entry)
         self.attachments.unmount(entry)
 
     def _forget(self, entry: PodEntry) -> None:

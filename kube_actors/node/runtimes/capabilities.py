@@ -158,7 +158,8 @@ class RunsPrograms(Protocol):
 
         ``contents`` has the contents and modes of the read-only volumes' files. ``shared`` has the
         storage keys of each volume that outlives the pod: the first one with stored files applies,
-        or else the last. All other volumes start empty.
+        or else the last. All other volumes start empty. A read-only volume that a refresh leaves
+        out of ``contents`` keeps its files.
         """
 
     async def connect(self, container_id: str, port: int) -> ByteStream:

@@ -63,5 +63,5 @@ async def test_a_token_is_renewed_before_it_ends_and_kept_while_it_cannot_be() -
         await anyio.sleep(11)
         assert changed == ["u"] * 4
         tokens.forget("u")
-        tokens.follow("u")
-        assert changed == ["u"] * 5
+        await anyio.sleep(11)
+        assert changed == ["u"] * 4

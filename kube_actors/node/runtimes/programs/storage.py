@@ -76,12 +76,12 @@ class PodVolumes:
         now_s: float,
     ) -> None:
         """Create or refresh the volumes; see ``RunsPrograms.provide``."""
-        self._read_only = frozenset(contents)
+        self._read_only |= frozenset(contents)
         for volume in pod["spec"].get("volumes") or ():
             name = volume["name"]
             if name in shared:
                 self._volumes[name] = self._storage.shared(*shared[name])
-            elif name not in contents and not (volume.get("emptyDir") or {}).get("medium"):
+            elif name not in self._read_only and not (volume.get("emptyDir") or {}).get("medium"):
                 self._volumes[name] = self._storage.empty_dir(pod["metadata"]["uid"], name)
             elif name not in self._volumes:
                 self._volumes[name] = self._storage.scratch()
