@@ -39,6 +39,11 @@ def names_of(pod: Object, domain: str) -> tuple[str, str]:
     return short, f"{short}.{spec['subdomain']}.{meta['namespace']}.svc.{domain}"
 
 
+def node_hosts_file(node: str, ip: str) -> str:
+    """Return the /etc/hosts in a node's own file system."""
+    return f"{_LOCAL}{ip}\t{node}\n"
+
+
 def hosts_file(pod: Object, ip: str, domain: str, host: str, dual_stack: bool = False) -> str:
     """Return the pod's /etc/hosts; ``host`` is the node's file, used for ``hostNetwork`` pods."""
     spec = pod["spec"]

@@ -15,6 +15,8 @@ from typing import Any, Final
 
 from kube_actors.node.config import ExtraMount
 from kube_actors.node.confinement import Escapes, inside_of, opened, place_link, write_new
+from kube_actors.node.name_files import node_hosts_file
+from kube_actors.node.pods.managed_files import node_resolver
 from kube_actors.node.runtimes import Mount
 
 _ROOT: Final = PurePosixPath("/")
@@ -51,8 +53,11 @@ class NodeFileSystem:
     The methods block, and raise OSError.
     """
 
-    def __init__(self, name: str, directory: Path, extra_mounts: Sequence[ExtraMount] = ()) -> None:
-        self._name, self._directory, self._extra_mounts = name, directory, extra_mounts
+    def __init__(
+        self, name: str, ip: str, directory: Path, extra_mounts: Sequence[ExtraMount] = ()
+    ) -> None:
+        self._name, self._ip = name, ip
+        self._directory, self._extra_mounts = directory, extra_mounts
         self._mounted: dict[PurePosixPath, ExtraMount] = {}
         self._opening, self._is_open = threading.Lock(), False
 
@@ -139,8 +144,10 @@ class NodeFileSystem:
                 os.fchmod(made, 0o1777 if name.endswith(("tmp", "shm")) else 0o755)
         for name, content in {
             "hostname": f"{self._name}\n".encode(),
+            "hosts": node_hosts_file(self._name, self._ip).encode(),
             "localtime": _UTC,
             "machine-id": f"{hashlib.sha256(self._name.encode()).hexdigest()[:32]}\n".encode(),
+            "resolv.conf": node_resolver().text().encode(),
             "timezone": b"Etc/UTC\n",
         }.items():
             with suppress(Escapes, FileExistsError):

@@ -41,9 +41,14 @@ def managed_mounts(
     )
 
 
+def node_resolver() -> ResolvConf:
+    """Return the node's DNS resolver configuration, which is the machine's."""
+    return read_resolv_conf(_read("/etc/resolv.conf"))
+
+
 def resolver_of(pod: Object, config: KubeletConfig) -> ResolvConf:
     """Return the pod's DNS resolver configuration."""
-    machine = read_resolv_conf(_read("/etc/resolv.conf"))
+    machine = node_resolver()
     return pod_resolv_conf(
         pod, cluster_dns=config.cluster_dns, cluster_domain=config.cluster_domain, machine=machine
     )

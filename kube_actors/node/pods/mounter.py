@@ -66,7 +66,9 @@ class VolumeMounter:
         self._node_files = None
         if self._root is not None:
             directory = self._root / "host"
-            self._node_files = NodeFileSystem(config.node_name, directory, config.extra_mounts)
+            self._node_files = NodeFileSystem(
+                config.node_name, config.node_ip, directory, config.extra_mounts
+            )
         # Without root we cannot chown, so files that need an owner are made world-readable for an
         # external runtime, whose containers run as other users.
         runs_as_other_users = (

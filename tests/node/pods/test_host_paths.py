@@ -21,7 +21,9 @@ def machine(tmp_path: Path) -> Path:
 
 
 def open_node(tmp_path: Path, *extra_mounts: str) -> NodeFileSystem:
-    return NodeFileSystem("n", tmp_path / "host", [*map(ExtraMount.parse, extra_mounts)])
+    return NodeFileSystem(
+        "n", "10.0.0.7", tmp_path / "host", [*map(ExtraMount.parse, extra_mounts)]
+    )
 
 
 def mounted(
@@ -72,10 +74,16 @@ def test_a_type_is_checked_on_the_node_and_not_on_the_machine(tmp_path, machine,
         ("/proc", "Directory"),
         ("/etc/localtime", "File"),
         ("/etc/machine-id", "File"),
+        ("/etc/resolv.conf", "File"),
     ],
 )
 def test_a_node_has_its_own_copy_of_what_charts_mount(tmp_path, path, kind):
     assert mounted(open_node(tmp_path), path, kind)["/v"][0].is_relative_to(tmp_path / "host")
+
+
+def test_the_hosts_file_of_a_node_names_it(tmp_path):
+    hosts = mounted(open_node(tmp_path), "/etc/hosts", "FileOrCreate")["/v"][0].read_text()
+    assert {"127.0.0.1\tlocalhost", "10.0.0.7\tn"} <= set(hosts.splitlines())
 
 
 def test_a_node_is_in_utc(tmp_path):
