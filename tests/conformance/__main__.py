@@ -8,7 +8,8 @@ from tests.conformance.images import build_layers
 from tests.conformance.programs import build_programs, download_release
 from tests.conformance.suite import LAYERS, PROGRAMS, parse_options
 
-_NEEDED = ("go", "gcc", "apt-get", "docker-registry", "runc", "unshare", "ip", "nft", "conntrack")
+_BUILD_TOOLS = ("go", "gcc", "make", "bzip2", "apt-get")
+_NEEDED = (*_BUILD_TOOLS, "docker-registry", "runc", "unshare", "ip", "nft", "conntrack")
 _UNSHARE = ("unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child")
 # The shell stays as PID 1, to reap orphans.
 _INIT = ("bash", "-c", 'ip link set lo up && "$@"; exit $?', "bash")

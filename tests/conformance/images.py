@@ -3,6 +3,8 @@
 Each follows its Dockerfile in Kubernetes' ``test/images``, as far as a conformance test uses it.
 """
 
+import os
+import platform
 import shutil
 import subprocess
 import tarfile
@@ -11,10 +13,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 _PACKAGES = {
-    "base": ("busybox", "bash"),
+    "base": ("bash",),
     "network": ("bind9-dnsutils", "curl", "netcat-openbsd", "libc-bin"),
     "nginx": ("nginx",),
 }
+_DEBIAN = "[signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian"
 _UNUSED = ("usr/share/doc", "usr/share/man", "usr/share/locale", "usr/share/info")
 _BASE_FILES = {
     "etc/passwd": (
@@ -97,17 +100,44 @@ def _write(root, files):
             path.write_text(content)
 
 
-def _add_shell_tools(root):
-    busybox = next(root.glob("**/bin/busybox")).relative_to(root)
-    bash = next(root.glob("**/bin/bash")).relative_to(root)
-    (root / "bin").mkdir(exist_ok=True)
-    # Debian's BusyBox drops variables such as `data-1` from its shell's environment.
-    (root / "bin/sh").symlink_to(f"/{bash}")
-    for applet in subprocess.check_output([root / busybox, "--list"], text=True).split():
+def _download_source(package, directory):
+    """Unpack a Debian source package without Debian's patches, and return its root."""
+    release = platform.freedesktop_os_release()["VERSION_CODENAME"]
+    (directory / "sources.list").write_text(f"deb-src {_DEBIAN} {release} main\n")
+    (directory / "lists").mkdir()
+    apt = (
+        "apt-get",
+        "-qq",
+        f"-oDir::Etc::sourcelist={directory}/sources.list",
+        "-oDir::Etc::sourceparts=-",
+        f"-oDir::State::lists={directory}/lists",
+        f"-oDir::Cache={directory}",
+        "-oAPT::Sandbox::User=root",
+    )
+    subprocess.run([*apt, "update"], check=True)
+    subprocess.run([*apt, "source", "--download-only", package], cwd=directory, check=True)
+    shutil.unpack_archive(next(directory.glob("*.orig.tar.bz2")), directory)
+    return next(directory.glob(f"{package}-*/"))
+
+
+def _add_busybox(root):
+    """Build BusyBox with upstream's defaults, and link its applets into /bin.
+
+    Debian's own build has a patch that drops variables such as ``data-1`` from the shell's
+    environment, and tests print those.
+    """
+    with tempfile.TemporaryDirectory() as temporary:
+        source = _download_source("busybox", Path(temporary))
+        make = ("make", "--silent", f"--directory={source}", f"--jobs={os.process_cpu_count()}")
+        subprocess.run([*make, "defconfig"], stdout=subprocess.DEVNULL, check=True)
+        # The applet tc does not compile with the headers of Linux 6.8 and later.
+        config = source / ".config"
+        config.write_text(config.read_text().replace("CONFIG_TC=y", "# CONFIG_TC is not set"))
+        subprocess.run([*make, "EXTRA_CFLAGS=-w"], stdout=subprocess.DEVNULL, check=True)
+        _write(root, {"bin/busybox": source / "busybox"})
+    for applet in subprocess.check_output([root / "bin/busybox", "--list"], text=True).split():
         if not (link := root / "bin" / applet).exists(follow_symlinks=False):
-            link.symlink_to(f"/{busybox}")
-    (root / "tmp").mkdir(exist_ok=True)
-    (root / "tmp").chmod(0o1777)
+            link.symlink_to("busybox")
 
 
 def _files(source, programs):
@@ -144,7 +174,9 @@ def build_layers(source, programs, directory):
             _write(root, files)
             match name:
                 case "base":
-                    _add_shell_tools(root)
+                    _add_busybox(root)
+                    (root / "tmp").mkdir(exist_ok=True)
+                    (root / "tmp").chmod(0o1777)
                 case "network":
                     (root / "usr/bin/nc").symlink_to("/bin/nc.openbsd")
                 case "agnhost":
