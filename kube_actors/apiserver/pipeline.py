@@ -223,6 +223,7 @@ async def _serve(
             raise errors.service_unavailable("service unavailable")
         return await server.forwarder.forward(remote, request, target, user)
     if not target.is_resource:
+        timeout_s(request)  # Rejects an invalid value.
         return await routes.answer(server, request, target, user)
     if target.kind is None:
         # The CRD may have just been created through another master.

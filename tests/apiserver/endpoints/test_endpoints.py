@@ -163,6 +163,14 @@ async def test_json_ends_with_its_line_or_is_indented(
 
 
 @pytest.mark.anyio
+@pytest.mark.parametrize(("timeout", "status"), [("soon", 400), ("32s", 200)])
+async def test_the_timeout_of_a_request_without_a_resource_is_checked(timeout, status) -> None:
+    async with world() as w:
+        done = await Exchange("GET", f"/version?timeout={timeout}").run(create_app(w.server))
+    assert done.status == status
+
+
+@pytest.mark.anyio
 async def test_the_version_has_a_commit_in_the_form_that_the_conformance_suite_expects() -> None:
     async with world() as w:
         done = await Exchange("GET", "/version").run(create_app(w.server))
