@@ -166,11 +166,13 @@ def watches_of(kind: Kind) -> Document:
 
 def _with_parameters(found: Document) -> Document:
     for path, operations in found.items():
-        operations["parameters"] = [
+        parameters = [
             {"name": name, "in": "path", "required": True, "schema": {"type": "string"}}
             for name in ("namespace", "name", "path")
             if f"{{{name}}}" in path
         ]
+        if parameters:
+            operations["parameters"] = parameters
     return found
 
 

@@ -106,3 +106,8 @@ def test_a_custom_kind_gets_a_document_and_a_new_hash() -> None:
         if name.rsplit("/", 1)[1] not in found["components"]["schemas"]
     }
     assert missing == set()
+
+
+def test_a_path_without_parameters_has_no_empty_list_of_them() -> None:
+    # Go's types drop an empty list, and Kubernetes' tests expect a document to survive them.
+    assert "parameters" not in document("", "v1")["paths"]["/api/v1/nodes"]
