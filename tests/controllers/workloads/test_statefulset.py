@@ -219,6 +219,47 @@ def test_claims_go_with_whom_the_policy_says(deleted, scaled, of_0, of_2):
     assert "db-2" in names(world)
 
 
+def world_with_claim_owners(owners, **policy):
+    """Return a settled set whose last claim had ``owners`` when it got the retention policy."""
+    claim = {"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"]}}
+    world = World(statefulset(volumeClaimTemplates=[claim]))
+    settle(world)
+    world.edit("pvc", "data-db-2", {"metadata": {"ownerReferences": owners(world)}})
+    world.edit("sts", "db", {"spec": {"persistentVolumeClaimRetentionPolicy": policy}})
+    settle(world)
+    return world
+
+
+def claim_owners(world):
+    return world.get("pvc", "data-db-2")["metadata"]["ownerReferences"]
+
+
+OTHER = {"apiVersion": "v1", "kind": "ConfigMap", "name": "other", "uid": "other"}
+
+
+@pytest.mark.parametrize("when", ["whenDeleted", "whenScaled"])
+def test_a_claim_with_another_controller_is_left_to_it(when):
+    owners = [{**OTHER, "controller": True}]
+    world = world_with_claim_owners(lambda _: owners, **{when: "Delete"})
+    world.edit("sts", "db", {"spec": {"replicas": 0}})
+    settle(world)
+    assert (names(world), claim_owners(world)) == ([], owners)
+
+
+def test_another_owner_of_a_claim_stays_as_it_was_written():
+    other, ours = claim_owners(world_with_claim_owners(lambda _: [OTHER], whenDeleted="Delete"))
+    assert (other, ours["name"]) == (OTHER, "db")
+
+
+def test_a_set_that_only_owns_a_claim_becomes_its_controller():
+    def owners(world):
+        uid = world.get("sts", "db")["metadata"]["uid"]
+        return [{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "uid": uid}]
+
+    (owner,) = claim_owners(world_with_claim_owners(owners, whenDeleted="Delete"))
+    assert owner.get("controller")
+
+
 def test_a_pod_that_lost_the_label_of_its_name_gets_it_again():
     world = World(statefulset())
     settle(world)

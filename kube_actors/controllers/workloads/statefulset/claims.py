@@ -14,6 +14,7 @@ from kube_actors.controllers.loop import (
     Create,
     Effect,
     Emit,
+    OwnerReference,
     Patch,
     Reference,
     Round,
@@ -108,19 +109,18 @@ def _given(
     claim: VolumeClaim, owner: Reference | None, plan: DesiredState, pod: PodRecord
 ) -> Iterator[Patch]:
     ours = [one for one in claim.owners if one.uid in (plan.owner.uid, pod.uid)]
-    if [one.uid for one in ours] == ([] if owner is None else [owner.uid]):
+    others = [one for one in claim.owners if one not in ours]
+    if any(one.controller for one in others):
+        owner = None  # An object has one controller at most, and this one decides about the claim.
+    wanted = [] if owner is None else [(owner.uid, True)]
+    if [(one.uid, one.controller) for one in ours] == wanted:
         return
-    kept = [
-        {
-            "apiVersion": one.api_version,
-            "kind": one.kind,
-            "name": one.name,
-            "uid": one.uid,
-            "controller": one.controller,
-            "blockOwnerDeletion": one.block_owner_deletion,
-        }
-        for one in claim.owners
-        if one not in ours
-    ]
+    kept = [_as_written(one) for one in others]
     owners = kept if owner is None else [*kept, owner.as_controller()]
     yield claim.patch("PersistentVolumeClaim", metadata={"ownerReferences": owners})
+
+
+def _as_written(owner: OwnerReference) -> Object:
+    names = {"apiVersion": owner.api_version, "kind": owner.kind, "name": owner.name}
+    flags = {"controller": owner.controller, "blockOwnerDeletion": owner.block_owner_deletion}
+    return {**names, "uid": owner.uid, **{name: True for name, is_set in flags.items() if is_set}}
