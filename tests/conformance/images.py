@@ -17,7 +17,6 @@ _PACKAGES = {
     "network": ("bind9-dnsutils", "curl", "netcat-openbsd", "libc-bin"),
     "nginx": ("nginx",),
 }
-_DEBIAN = "[signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian"
 _UNUSED = ("usr/share/doc", "usr/share/man", "usr/share/locale", "usr/share/info")
 _BASE_FILES = {
     "etc/passwd": (
@@ -103,7 +102,9 @@ def _write(root, files):
 def _download_source(package, directory):
     """Unpack a Debian source package without Debian's patches, and return its root."""
     release = platform.freedesktop_os_release()["VERSION_CODENAME"]
-    (directory / "sources.list").write_text(f"deb-src {_DEBIAN} {release} main\n")
+    targets = ("apt-get", "indextargets", "--no-release-info", "--format=$(REPO_URI)")
+    mirror = subprocess.check_output([*targets, f"Release: {release}"], text=True).split()[0]
+    (directory / "sources.list").write_text(f"deb-src {mirror} {release} main\n")
     (directory / "lists").mkdir()
     apt = (
         "apt-get",
