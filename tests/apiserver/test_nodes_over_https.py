@@ -38,7 +38,8 @@ async def test_a_certificate_makes_a_node_and_its_pods_what_it_may_read(tmp_path
         assert (status, message) == (
             403,
             'secrets "s2" is forbidden: User "system:node:n1" cannot get resource "secrets" in API '
-            'group "" in the namespace "default": no relationship found between node \'n1\' and '
+            'group "" in the namespace "default": node: no relationship found between node '
+            "'n1' and "
             "this object",
         )
         assert (await s.get("/api/v1/pods?fieldSelector=spec.nodeName%3Dn1", client=node))[0] == 200
@@ -86,4 +87,4 @@ async def test_kubectl_as_a_node_writes_its_own_only(
         said = await s.fails(node, "run", "x", "--image=web")
         assert 'node "n1" can only create mirror pods' in said
         can = await s.run(node, "auth", "can-i", "list", "secrets", "-A")
-        assert can[1].strip() == "no - can only read namespaced object of this type"
+        assert can[1].strip() == "no - node: can only read namespaced object of this type"

@@ -159,10 +159,10 @@ async def test_a_bad_request_to_a_subresource_changes_nothing() -> None:
 
 
 BAD_SCALES: list[Any] = [
-    ("PATCH", {"spec": "x"}, {}, MERGE, 400, "cannot unmarshal string"),
-    ("PATCH", {"spec": {"replicas": "x"}}, {}, MERGE, 400, "cannot unmarshal string"),
+    ("PATCH", {"spec": "x"}, {}, MERGE, 422, "cannot unmarshal string"),
+    ("PATCH", {"spec": {"replicas": "x"}}, {}, MERGE, 422, "cannot unmarshal string"),
     ("PATCH", {"spec": {"replicas": -1}}, {}, MERGE, 422, "spec.replicas"),
-    ("PATCH", [{"op": "remove", "path": ""}], {}, JSON_PATCH, 400, ""),
+    ("PATCH", [{"op": "remove", "path": ""}], {}, JSON_PATCH, 422, ""),
     ("PATCH", {}, {"force": "true"}, MERGE, 422, "force: Forbidden"),
     ("PATCH", {}, {"fieldManager": "x" * 129}, MERGE, 422, "fieldManager: Too long"),
     ("PUT", {"metadata": {"name": "other"}}, {}, "application/json", 400, "on the URL"),

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.anyio
 REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 SECRETS = f"{SPACE}/secrets"
 MAPS = f"{SPACE}/configmaps"
-UNRELATED = "no relationship found between node '{}' and this object"
+UNRELATED = "node: no relationship found between node '{}' and this object"
 
 
 async def furnish(w: World) -> None:
