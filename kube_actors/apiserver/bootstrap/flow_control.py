@@ -78,7 +78,9 @@ async def _put_right(server: Server) -> None:
             new = revised(old, template.object)
             if new is old:
                 return None
-            return PlannedWrite(value=encode_value(updated(template.kind, new, old, "", [])))
+            gates, now = server.config.feature_gates, server.clock.timestamp()
+            new = updated(template.kind, new, old, "", [], gates, now)
+            return PlannedWrite(value=encode_value(new))
 
         if await decide(Stored(entry.value, entry.revision)) is not None:
             await change(server, template.kind, "", template.name, decide)

@@ -3,6 +3,7 @@
 from itertools import starmap
 from random import Random
 
+import anyio
 import pytest
 
 from kube_actors.api import BUILTIN
@@ -13,8 +14,8 @@ from tests.apiserver.recorded.questions import recording
 from tests.apiserver.recorded.reference import APISERVER, reference_client
 from tests.apiserver.recorded.test_recorded import asker
 
-SEEDS = 5
-ROUNDS = 10
+SEEDS = 10
+ROUNDS = 4
 
 
 def unknown_differences(subject, seeds, real, ours):
@@ -23,8 +24,10 @@ def unknown_differences(subject, seeds, real, ours):
 
 
 async def compare(real, ours, subject, seeds):
-    played = [await play(client, subject, seeds) for client in (real, ours)]
-    return unknown_differences(subject, seeds, *played)
+    # Together, because each waits a second for its watch to end.
+    async with anyio.create_task_group() as tasks:
+        plays = [tasks.start_soon(play, client, subject, seeds) for client in (real, ours)]
+    return unknown_differences(subject, seeds, *(each.return_value for each in plays))
 
 
 def test_each_stored_kind_has_a_subject():
@@ -45,6 +48,7 @@ async def test_recorded_sequences_get_the_answers_of_the_real_server():
 
 
 @pytest.mark.soak
+@pytest.mark.timeout(3600)
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_new_sequences_get_the_answers_of_the_real_server(first_seed):
@@ -58,7 +62,7 @@ async def test_new_sequences_get_the_answers_of_the_real_server(first_seed):
         for number, subject in enumerate(subjects_in_turn):
             start = first_seed + number * SEEDS
             found = await compare(real, ours, subject, range(start, start + SEEDS))
-            assert found == [], f"SOAK_SEED={first_seed}"
+            assert not found, "\n".join((f"SOAK_SEED={first_seed}", *found))
 
 
 @pytest.mark.anyio
