@@ -59,6 +59,15 @@ async def test_what_is_mandatory_cannot_be_changed_and_what_is_suggested_comes_b
         await soon(w, f"{SCHEMAS}/global-default", lambda obj: standing(obj) == "False")
 
 
+async def test_a_changed_spec_is_restored_while_its_annotation_says_so() -> None:
+    async with world() as w:
+        path = f"{LEVELS}/workload-low"
+        original = (await w.ok("GET", path))["spec"]
+        change = {"spec": {"limited": {"nominalConcurrencyShares": 77}}}
+        assert (await w.ok("PATCH", path, change, content_type=MERGE))["spec"] != original
+        await soon(w, path, lambda obj: obj["spec"] == original)
+
+
 async def test_a_suggested_one_that_somebody_took_over_stays_his() -> None:
     async with world() as w:
         own = {
