@@ -22,6 +22,7 @@ _OWN_VALUES = re.compile(
     r'|(?<="resourceVersion":")\d+'
     r'|(?<="clusterIP":")[\d.]+|(?<="clusterIPs":\[")[\d.]+'
     r'|(?<=odePort":)\d+'
+    r"|(?<=kube-api-access-)\w{5}"
 )
 _GENERATED = re.compile(r"(?<=s\d{9}-)[a-z0-9]{5}\b")
 _ABSENT = "(absent)"
@@ -168,6 +169,7 @@ class Played(NamedTuple):
 
 async def prepare(client: httpx.AsyncClient) -> None:
     """Create what the subjects need: the default ServiceAccount and the custom kinds."""
+    await client.delete("/apis/storage.k8s.io/v1/storageclasses/standard")  # Only ours has one.
     await furnish(client)
     await define_shapes(client)
 

@@ -7,6 +7,7 @@ import anyio
 import pytest
 
 from kube_actors.api import BUILTIN
+from tests.apiserver.auth.test_tokens import KEY
 from tests.apiserver.differential.comparison import Played, first_unknown_difference, play, prepare
 from tests.apiserver.differential.record import RECORDING, recorded_seeds
 from tests.apiserver.differential.subjects import all_subjects
@@ -54,7 +55,7 @@ async def test_recorded_sequences_get_the_answers_of_the_real_server():
 async def test_new_sequences_get_the_answers_of_the_real_server(first_seed):
     if not APISERVER.exists():
         pytest.skip("the newest kube-apiserver is not built: run `make conformance`")
-    async with reference_client() as real, asker() as ours:
+    async with reference_client() as real, asker(service_account_key_pem=KEY) as ours:
         await prepare(real)
         await prepare(ours)
         subjects_in_turn = all_subjects() * ROUNDS
