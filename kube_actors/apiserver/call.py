@@ -176,7 +176,12 @@ class Call:
             return decide(stored)
 
         where = (self.server, self.storage, self.namespace, self.name)
-        return await change(*where, attempt, dry_run=self.dry_run)
+        try:
+            return await change(*where, attempt, dry_run=self.dry_run)
+        except errors.StatusError as error:
+            if error.code == 404:  # Any attempt was on a cached object that is gone.
+                self.warnings[:] = earlier
+            raise
 
     def answer(self, stored: Stored, status: int = 200) -> ApiServerResponse:
         """Return a response with one stored object in the requested format."""

@@ -2,9 +2,11 @@
 
 from typing import Any
 
+import anyio
 import pytest
 
 from kube_actors.apiserver.verbs.field_manager import program
+from tests.apiserver.memory_store import MemoryStore
 from tests.apiserver.world import MAPS, MERGE, Answered, World, config_map, world
 
 APPLY = "application/apply-patch+yaml"
@@ -213,3 +215,17 @@ async def test_admission_is_asked_about_an_apply_that_changes_nothing() -> None:
         refused = await apply(w, f"{MAPS}/a", typed_map(colour="red"))
         assert refused.status == 500
         assert "no.example.com" in refused.body["message"]
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("is_deleted", [False, True])
+async def test_an_apply_gets_no_warning_about_what_only_the_stale_cache_has(is_deleted) -> None:
+    path = "/api/v1/namespaces/default/services/a"
+    spec = {"clusterIP": "None", "ports": [{"port": 80}]}
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a"}, "spec": spec}
+    async with world(store=MemoryStore()) as w:
+        ignored = service | {"spec": spec | {"externalName": "b"}}
+        assert (await apply(w, path, ignored, "other")).warnings
+        await anyio.sleep(1)
+        await (w.ok("DELETE", path) if is_deleted else apply(w, path, service, "other"))
+        assert (await apply(w, path, service)).warnings == ()
