@@ -1,12 +1,13 @@
 """Server-side apply and managed fields through the whole pipeline."""
 
+from functools import partial
 from typing import Any
 
-import anyio
 import pytest
 
+from kube_actors.api import BUILTIN
+from kube_actors.apiserver.transaction import change, read
 from kube_actors.apiserver.verbs.field_manager import program
-from tests.apiserver.memory_store import MemoryStore
 from tests.apiserver.world import MAPS, MERGE, Answered, World, config_map, world
 
 APPLY = "application/apply-patch+yaml"
@@ -219,13 +220,16 @@ async def test_admission_is_asked_about_an_apply_that_changes_nothing() -> None:
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("is_deleted", [False, True])
-async def test_an_apply_gets_no_warning_about_what_only_the_stale_cache_has(is_deleted) -> None:
+async def test_an_apply_gets_no_warning_about_what_only_the_stale_cache_has(
+    is_deleted, monkeypatch
+):
     path = "/api/v1/namespaces/default/services/a"
     spec = {"clusterIP": "None", "ports": [{"port": 80}]}
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a"}, "spec": spec}
-    async with world(store=MemoryStore()) as w:
+    async with world() as w:
         ignored = service | {"spec": spec | {"externalName": "b"}}
         assert (await apply(w, path, ignored, "other")).warnings
-        await anyio.sleep(1)
+        stale = await read(w.server, BUILTIN.find("services"), "default", "a")
         await (w.ok("DELETE", path) if is_deleted else apply(w, path, service, "other"))
+        monkeypatch.setattr("kube_actors.apiserver.call.change", partial(change, known=stale))
         assert (await apply(w, path, service)).warnings == ()
