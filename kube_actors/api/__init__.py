@@ -48,6 +48,7 @@ from kube_actors.api.containers import (
     running_containers,
     with_resources,
 )
+from kube_actors.api.copy_on_write import dropped, only
 from kube_actors.api.device_claims import DEVICE_FINALIZER, device_claims_of
 from kube_actors.api.discovery import paths
 from kube_actors.api.errors import (
@@ -61,6 +62,7 @@ from kube_actors.api.jsonpath import JsonPath, JsonPathError, MissingElement, pa
 from kube_actors.api.kinds import (
     BETA,
     BUILTIN,
+    CORE_EVENT_FIELDS,
     Custom,
     Definition,
     Group,

@@ -4,10 +4,8 @@ Events of events.k8s.io are stored as core events, and autoscaling/v1 as autosca
 with the same structure in both versions, only the apiVersion changes.
 """
 
-from kube_actors.api import Kind, Object
-from kube_actors.api.copy_on_write import dropped, only
+from kube_actors.api import CORE_EVENT_FIELDS, Kind, Object, dropped, only
 from kube_actors.api.defaults import apply_defaults
-from kube_actors.api.kinds import CORE_EVENT_FIELDS
 from kube_actors.apiserver.objects.storage import decode_value
 
 _NEW_EVENT_FIELDS = {core: new for new, core in CORE_EVENT_FIELDS.items()}

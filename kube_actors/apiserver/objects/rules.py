@@ -2,8 +2,7 @@
 
 from collections.abc import Collection
 
-from kube_actors.api import DEFAULT_RELEASE, Kind, Object, errors
-from kube_actors.api.copy_on_write import only
+from kube_actors.api import DEFAULT_RELEASE, Kind, Object, errors, only
 from kube_actors.api.defaults import apply_defaults
 from kube_actors.api.resource_classes import with_generated_fields
 from kube_actors.api.strategy import (

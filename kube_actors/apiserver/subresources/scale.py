@@ -7,9 +7,8 @@ from typing import Any
 import attrs
 import orjson
 
-from kube_actors.api import Cause, Kind, Object, errors, quote
+from kube_actors.api import Cause, Kind, Object, dropped, errors, quote
 from kube_actors.api.apply import REPLICAS, SCALE, applied, of_scale, of_workload, updated
-from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.schema import validate_definition
 from kube_actors.api.selectors import from_label_selector, from_labels
 from kube_actors.api.validation import at_path
