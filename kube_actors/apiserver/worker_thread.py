@@ -46,7 +46,7 @@ def is_heavy(data: bytes) -> bool:
 
 
 def is_heavy_protobuf(data: bytes) -> bool:
-    """Check the same for protobuf, where a short value has a control character as its length."""
+    """Check whether a protobuf body has many values: a short one's length is a control byte."""
     return len(data) > HEAVY_BYTES or _values(data, _PROTOBUF_MARKS) > HEAVY_VALUES
 
 

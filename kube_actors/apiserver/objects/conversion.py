@@ -56,7 +56,7 @@ def _with_percentage(tree: Object, key: str, part: str) -> Object:
 
 
 def _with_metrics(tree: Object, key: str, part: str, before: Object, fixed: Object) -> Object:
-    """Undo ``_with_percentage``, with the other metrics that the list had ``before``."""
+    """Turn autoscaling/v1's CPU percentage into a metric, keeping the others of ``before``."""
     field, metrics = f"{part}{_PERCENTAGE}", before.get(key) or []
     if tree.get(field) != _with_percentage(before, key, part).get(field):
         metrics = [each for each in metrics if _cpu_utilization(each, part) is None]

@@ -77,7 +77,7 @@ class ReferencedObjects:
     async def mounted(
         self, entry: PodEntry, references: Iterable[Reference], *, is_refresh: bool
     ) -> dict[Reference, Object]:
-        """Fetch the referenced objects like ``objects``, but use the watch cache if possible.
+        """Return the objects that a pod's volumes refer to, from the watch cache if possible.
 
         A new pod asks the API server for what the cache lacks, because it may just have been
         created. A refresh believes the cache, whose next change causes another refresh.

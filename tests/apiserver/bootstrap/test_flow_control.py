@@ -59,7 +59,7 @@ async def test_what_is_mandatory_cannot_be_changed_and_what_is_suggested_comes_b
         await soon(w, f"{SCHEMAS}/global-default", lambda obj: standing(obj) == "False")
 
 
-async def test_a_changed_spec_is_restored_while_its_annotation_says_so() -> None:
+async def test_a_changed_default_priority_level_is_restored() -> None:
     async with world() as w:
         path = f"{LEVELS}/workload-low"
         original = (await w.ok("GET", path))["spec"]

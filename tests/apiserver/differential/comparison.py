@@ -168,7 +168,7 @@ class Played(NamedTuple):
 
 
 async def prepare(client: httpx.AsyncClient) -> None:
-    """Create what the subjects need: the default ServiceAccount and the custom kinds."""
+    """Prepare a server for the sequences: create the default ServiceAccount and custom kinds."""
     await client.delete("/apis/storage.k8s.io/v1/storageclasses/standard")  # Only ours has one.
     await furnish(client)
     await define_shapes(client)
@@ -187,7 +187,10 @@ async def play(client: httpx.AsyncClient, subject: Subject, seeds: range) -> lis
 
 
 def first_unknown_difference(subject: Subject, seed: int, real: Played, ours: Played) -> str | None:
-    """Compare one sequence, until the two servers have different states for a known reason."""
+    """Describe the first difference between the two servers that is not listed as known.
+
+    The comparison ends early once a known difference leaves them in different states.
+    """
     steps = [*draw_sequence(subject, seed), "watch"]
     real_outcomes = [*real.outcomes, _watch_outcome(_without_extra_events(real.events))]
     our_outcomes = [*ours.outcomes, _watch_outcome(ours.events)]

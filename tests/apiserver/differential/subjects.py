@@ -20,7 +20,7 @@ from tests.apiserver.rules.table import collection, kind_of
 from tests.support.pod_certificates import KEY, SIGNER, request_spec
 
 Change = tuple[list[str | int], Any]
-"""A place in an object, and its new value; None removes it."""
+"""The path of a field in an object, and its new value; None removes the field."""
 
 _DRY_RUNS_ONLY = ("APIService", "CustomResourceDefinition", "FlowSchema")
 _CUSTOM_SCHEMAS = {"Thing": asking.THING_SCHEMA, "Shape": histories.SHAPE_SCHEMA}

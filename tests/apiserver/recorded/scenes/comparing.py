@@ -1,4 +1,4 @@
-"""Says in what two outcomes differ, beyond what is Go's own."""
+"""Compares two API responses, ignoring details that come from the Go implementation."""
 
 import re
 from collections.abc import Iterator
