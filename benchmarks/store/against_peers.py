@@ -11,11 +11,11 @@ import asyncio
 import importlib.util
 import statistics
 import sys
-from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack, ExitStack
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
+from functools import partial
 
 from benchmarks.harness.peers import (
-    Etcd,
     EtcdClient,
     Load,
     PySyncObjProcesses,
@@ -25,63 +25,71 @@ from benchmarks.harness.peers import (
     range_request,
 )
 from benchmarks.harness.report import Row, median, publish
-from benchmarks.store.processes import Driver, ThreeMembers, load
+from benchmarks.store.processes import ThreeMembers, load
 
 VALUE = b"x" * 1000
 KEYS = 100
 CLIENTS = (1, 100)
-Operation = Callable[[int], Awaitable[object]]
+type Operations = dict[str, Callable[[int], Awaitable[object]]]
+type Members = Callable[[], AbstractAsyncContextManager[Operations]]
 
 
-def ours(driver: Driver) -> dict[str, Operation]:
-    return {
-        "puts": driver.put,
-        "linearizable gets": driver.get,
-        "serializable gets": driver.get_serializable,
-    }
+@asynccontextmanager
+async def ours(secure: bool = True) -> AsyncIterator[Operations]:
+    with ThreeMembers(secure=secure) as members:
+        async with members.client() as driver:
+            yield {
+                "put": driver.put,
+                "linearizable get": driver.get,
+                "serializable get": driver.get_serializable,
+            }
 
 
-async def theirs(cluster: Etcd, client: EtcdClient) -> dict[str, Operation]:
-    leader = await client.leader()
-    put, get = client.insisting(leader, "KV/Put"), client.insisting(leader, "KV/Range")
+@asynccontextmanager
+async def theirs() -> AsyncIterator[Operations]:
+    with etcd() as cluster:
+        async with aclosing(EtcdClient(cluster.endpoints)) as client:
+            leader = await client.leader()
+            put, get = client.insisting(leader, "KV/Put"), client.insisting(leader, "KV/Range")
 
-    async def write(number: int) -> None:
-        await put(put_request(b"key-%08d" % number, VALUE))
+            async def write(number: int) -> None:
+                await put(put_request(b"key-%08d" % number, VALUE))
 
-    async def read(number: int) -> None:
-        await get(range_request(b"key-%08d" % (number % KEYS), serializable=False))
+            async def read(number: int, serializable: bool) -> None:
+                await get(range_request(b"key-%08d" % (number % KEYS), serializable=serializable))
 
-    async def read_here(number: int) -> None:
-        await get(range_request(b"key-%08d" % (number % KEYS), serializable=True))
+            yield {
+                "put": write,
+                "linearizable get": partial(read, serializable=False),
+                "serializable get": partial(read, serializable=True),
+            }
 
-    return {"puts": write, "linearizable gets": read, "serializable gets": read_here}
+
+async def measure(members: Members, seconds: float) -> dict[tuple[str, int], Load]:
+    """Start a store, and run each operation with each number of clients."""
+    async with members() as operations:
+        await load(operations["put"], 10, min(1.0, seconds))
+        return {
+            (name, count): await load(operation, count, seconds)
+            for name, operation in operations.items()
+            for count in CLIENTS
+        }
 
 
 async def compare(seconds: float, rounds: int, plain: bool) -> list[Row]:
     found: dict[tuple[str, int, str], list[Load]] = {}
-    with ExitStack() as processes:
-        members = processes.enter_context(ThreeMembers(secure=not plain))
-        async with AsyncExitStack() as clients:
-            sides = {"ours": ours(await clients.enter_async_context(members.client()))}
-            if find_etcd() is not None and importlib.util.find_spec("grpc") is not None:
-                cluster = processes.enter_context(etcd())
-                client = EtcdClient(cluster.endpoints)
-                clients.push_async_callback(client.aclose)
-                sides["etcd"] = await theirs(cluster, client)
-            for side in sides.values():
-                await load(side["puts"], 10, min(1.0, seconds))
-            for _ in range(rounds):
-                for operation in sides["ours"]:
-                    for count in CLIENTS:
-                        for name, side in sides.items():
-                            one = await load(side[operation], count, seconds)
-                            found.setdefault((operation, count, name), []).append(one)
+    sides: dict[str, Members] = {"ours": partial(ours, secure=not plain)}
+    if find_etcd() is not None and importlib.util.find_spec("grpc") is not None:
+        sides["etcd"] = theirs
+    for name in [*sides] * rounds:
+        for case, one in (await measure(sides[name], seconds)).items():
+            found.setdefault((*case, name), []).append(one)
     if importlib.util.find_spec("pysyncobj") is not None:
         with PySyncObjProcesses() as rival:
             for count in CLIENTS:
                 for _ in range(rounds):
                     one = rival.puts(count, max(10, int(seconds * 60 * count)), len(VALUE))
-                    found.setdefault(("puts", count, "PySyncObj"), []).append(one)
+                    found.setdefault(("put", count, "PySyncObj"), []).append(one)
     return table(found)
 
 
