@@ -35,18 +35,26 @@ def register(config: pytest.Config, factory: Factory) -> None:
     config.pluginmanager.register(plugin)
 
 
+def loop_scope(item: pytest.Item) -> str:
+    """Return the scope of an ``asyncio`` test's loop; "" for other tests, and before 0.24."""
+    marker = item.get_closest_marker("asyncio")
+    if marker is None or not _has_loop_scopes():
+        return ""
+    scope = marker.kwargs.get("loop_scope") or marker.kwargs.get("scope")
+    with suppress(ValueError):  # The setting exists from 0.26 on.
+        scope = scope or item.config.getini("asyncio_default_test_loop_scope")
+    return scope or "function"
+
+
 def enter(request: pytest.FixtureRequest, marker: pytest.Mark, factory: Factory) -> Any:
     """Enter ``factory``'s block on the loop of an ``asyncio`` test, until the test ends."""
-    scope = marker.kwargs.get("loop_scope") or marker.kwargs.get("scope")
-    if _has_loop_scopes():
-        with suppress(ValueError):  # The setting exists from 0.26 on.
-            scope = scope or request.config.getini("asyncio_default_test_loop_scope")
-        return request.getfixturevalue(f"_kube_actors_on_{scope or 'function'}_loop")
+    if scope := loop_scope(request.node):
+        return request.getfixturevalue(f"_kube_actors_on_{scope}_loop")
     # The loop is a fixture. In 0.23 the wider ones have generated names.
     wider = [
         name for name in request.fixturenames if name.endswith(("_event_loop", "<event_loop>"))
     ]
-    is_wider = wider and scope not in (None, "function")
+    is_wider = wider and marker.kwargs.get("scope") not in (None, "function")
     loop = request.getfixturevalue(wider[0] if is_wider else "event_loop")
     block = factory(request)
     value = loop.run_until_complete(block.__aenter__())

@@ -11,6 +11,11 @@ from kube_actors.testing.blocking import BlockingCluster
 DEFAULTS: Mapping[str, Any] = {"masters": 1, "nodes": 1, "runtime": "simulated"}
 
 
+def is_in_memory(options: Mapping[str, Any]) -> bool:
+    """Check that the store of a cluster with these options ends with the cluster."""
+    return all(options.get(name) is None for name in ("data_dir", "disk", "engine"))
+
+
 class Clusters:
     """A pool of running clusters that tests reuse; leaving the ``with`` block stops them all."""
 
@@ -57,8 +62,8 @@ class Clusters:
 
     @staticmethod
     def _start(options: dict[str, Any], kept: Baseline | None, stack: ExitStack) -> BlockingCluster:
-        # Only a store in memory starts from a snapshot. The others outlive their cluster.
-        in_memory = all(options.get(name) is None for name in ("data_dir", "disk", "engine"))
+        # Only a store in memory starts from a snapshot.
+        in_memory = is_in_memory(options)
         restored: dict[str, Any] = {"snapshot": kept.snapshot} if kept and in_memory else {}
         cluster = stack.enter_context(BlockingCluster(**options | restored))
         if kept is not None:

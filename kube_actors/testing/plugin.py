@@ -8,7 +8,7 @@ import inspect
 import os
 import sys
 from collections.abc import AsyncIterator, Generator, Iterator
-from contextlib import ExitStack, asynccontextmanager, nullcontext
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -77,7 +77,7 @@ def pytest_configure(config: pytest.Config) -> None:
         "virtual_time(seed, seeds, backend): run an async test on virtual time, once for each "
         "seed and backend; see kube_actors.run",
     )
-    asyncio_fixtures.register(config, _new_cluster)
+    asyncio_fixtures.register(config, _lent_cluster)
     _start_if_enabled(config, config.option)  # For a plugin that a conftest.py has loaded.
 
 
@@ -213,13 +213,31 @@ def session_cluster(_kube_actors_session: "BlockingCluster") -> "BlockingCluster
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, Any]:
+def pytest_runtest_protocol(
+    item: pytest.Item, nextitem: pytest.Item | None
+) -> Generator[None, Any]:
     """Guard the user's clusters from all fixtures of a test that has a cluster, in any order."""
+    PluginState.of(item.config).shared_loop.begin_test(item, nextitem)
     ours = {"_kube_actors_clusters", "_kube_actors_session", "async_cluster"}
     has_cluster = not ours.isdisjoint(getattr(item, "fixturenames", ()))
     guard = PluginState.of(item.config).guard if has_cluster else None
     with guard.watching() if guard else nullcontext():
         yield
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_fixture_setup(
+    fixturedef: "pytest.FixtureDef[Any]", request: pytest.FixtureRequest
+) -> Generator[None, Any]:
+    """Run a test on the previous test's loop, if they share a cluster and the loop's settings."""
+    yield from PluginState.of(request.config).shared_loop.set_up_fixture(fixturedef)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_teardown(item: pytest.Item) -> Generator[None, Any]:
+    """Close the shared loop after the last test that needs it."""
+    yield
+    PluginState.of(item.config).shared_loop.end_test()
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -283,35 +301,35 @@ def kubeconfig(
 
 
 @asynccontextmanager
-async def _new_cluster(request: pytest.FixtureRequest) -> "AsyncIterator[Cluster]":
-    from kube_actors.cluster import Cluster, InvalidConfig
-    from kube_actors.testing.clusters import DEFAULTS
+async def _lent_cluster(request: pytest.FixtureRequest) -> "AsyncIterator[Cluster]":
+    from kube_actors.cluster import InvalidConfig
+    from kube_actors.testing.async_clusters import lent
     from kube_actors.testing.default_cluster import as_default
     from kube_actors.testing.failure_report import describe_failures
 
-    state = PluginState.of(request.config)
-    try:
-        new = Cluster(**{**DEFAULTS, **_cluster_options(request)})
-    except InvalidConfig as error:
-        reject("cluster", error)
-    async with new:
-        with as_default(new, state.guard):
-            yield new
+    state, options = PluginState.of(request.config), _cluster_options(request)
+    async with AsyncExitStack() as stack:
+        try:
+            running = await stack.enter_async_context(lent(options, state.shared_loop))
+        except InvalidConfig as error:
+            reject("cluster", error)
+        with as_default(running, state.guard):
+            yield running
         # With pytest-trio the outcome is not known yet.
         if not state.has_passed:
-            state.async_report = await describe_failures(new.client)
+            state.async_report = await describe_failures(running.client)
 
 
 @pytest.fixture
 async def _kube_actors_async(request: pytest.FixtureRequest) -> "AsyncIterator[Cluster]":
     """The cluster for anyio's plugin and pytest-trio, which run ordinary async fixtures."""
-    async with _new_cluster(request) as running:
+    async with _lent_cluster(request) as running:
         yield running
 
 
 @pytest.fixture
 def async_cluster(request: pytest.FixtureRequest) -> Any:
-    """A new ``Cluster`` on the test's event loop, with anyio, pytest-asyncio or pytest-trio."""
+    """A running ``Cluster`` on the test's event loop, with no objects left by other tests."""
     if is_virtual(request.node):
         pytest.fail(
             "fixtures run in real time: in a virtual_time test, write "
@@ -319,7 +337,7 @@ def async_cluster(request: pytest.FixtureRequest) -> Any:
             pytrace=False,
         )
     if (marker := request.node.get_closest_marker("asyncio")) is not None:
-        return asyncio_fixtures.enter(request, marker, _new_cluster)
+        return asyncio_fixtures.enter(request, marker, _lent_cluster)
     on_trio = request.node.get_closest_marker("trio") is not None
     if not (on_trio or "anyio_backend" in request.fixturenames):
         pytest.fail(
@@ -327,4 +345,7 @@ def async_cluster(request: pytest.FixtureRequest) -> Any:
             "a synchronous test takes the fixture `cluster`",
             pytrace=False,
         )
+    if not on_trio:
+        backend = request.getfixturevalue("anyio_backend")
+        PluginState.of(request.config).shared_loop.hold_anyio(backend)
     return request.getfixturevalue("_kube_actors_async")

@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from kube_actors.testing.shared_loop import SharedLoop
+
 if TYPE_CHECKING:
     from kube_actors.testing.blocking import BlockingCluster
     from kube_actors.testing.client_guard import ClientGuard
@@ -29,9 +31,11 @@ class PluginState:
         self.session: SessionCluster | None = None
         self.lent: BlockingCluster | None = None
         """The current test's fixture ``cluster``."""
+        self.shared_loop = SharedLoop()
+        config.add_cleanup(self.shared_loop.close)
         self.has_passed = False
         self.async_report = ""
-        """The failures in the current test's ``async_cluster``, from just before it stopped."""
+        """The failures in the current test's ``async_cluster``, from before its reset or stop."""
         self.time_of_workers: dict[str, list[str]] = {}
         """The ``time_summary`` of each worker of xdist, by its name."""
         self._has_failed = False

@@ -225,7 +225,7 @@ async def _serving(app: Any, address: str, tls: ssl.SSLContext | None) -> AsyncI
         raise Refused(getattr(error, "strerror", None) or f"cannot listen on {address}") from None
     async with listener, anyio.create_task_group() as tasks:
         # HTTP/1.1 is faster here, and a suite's races do not depend on an installed extra.
-        tasks.start_soon(partial(serve, app, listener, tls=tls, http2=False))
+        tasks.start_soon(partial(serve, app, listener, tls=tls, http2=True))
         yield
         tasks.cancel_scope.cancel()
 

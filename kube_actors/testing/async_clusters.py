@@ -1,0 +1,51 @@
+"""Lends an async test its cluster: the previous test's, after a reset, or else a new one."""
+
+import time
+from collections.abc import AsyncIterator, Mapping
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from typing import Any
+
+import anyio
+
+from kube_actors.cluster import Cluster
+from kube_actors.testing.baseline import Baseline, NotRestored
+from kube_actors.testing.clusters import DEFAULTS, is_in_memory
+from kube_actors.testing.shared_loop import IdleCluster, SharedLoop
+
+IDLE_MAX_S = 1.0
+"""The loop does not run between tests. After a longer pause, Leases may have expired."""
+
+
+@asynccontextmanager
+async def lent(options: Mapping[str, Any], loop: SharedLoop) -> AsyncIterator[Cluster]:
+    """Lend a running cluster with these options. Raises InvalidConfig.
+
+    Afterwards it is reset and left in ``loop``, if the next test can use it. It is stopped instead
+    after a fault, or if the test has left a task behind, which only the loop's end cancels.
+    """
+    idle, loop.idle = loop.idle, None
+    if idle and not 0 <= time.monotonic() - idle.since_s <= IDLE_MAX_S:
+        await idle.cluster.stop()
+        idle = None
+    cluster = idle.cluster if idle else await Cluster(**{**DEFAULTS, **options}).start()
+    async with AsyncExitStack() as stopping:
+        stopping.push_async_callback(cluster.stop)
+        if not (loop.outlives_test and is_in_memory(options)):
+            yield cluster
+            return
+        baseline = idle.baseline if idle else await Baseline.take(cluster)
+        faults: list[object] = []
+        cluster.faults.listeners.append(faults.append)
+        tasks = _count_detached_tasks()
+        yield cluster
+        cluster.faults.listeners.remove(faults.append)
+        if not faults and _count_detached_tasks() <= tasks:
+            with suppress(NotRestored):
+                await baseline.restore(cluster)
+                loop.idle = IdleCluster(cluster, baseline, time.monotonic())
+                stopping.pop_all()
+
+
+def _count_detached_tasks() -> int:
+    """Count the tasks outside any task group, such as those of ``asyncio.create_task``."""
+    return sum(task.parent_id is None for task in anyio.get_running_tasks())
