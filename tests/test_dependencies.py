@@ -14,9 +14,6 @@ ROOT = Path(__file__).parent.parent
 OPTIONAL = [
     "httpx",
     "time_machine",
-    "h2",
-    "hpack",
-    "hyperframe",
     "gotpl",
     "jq",
     "matplotlib",
@@ -53,11 +50,8 @@ def test_a_package_that_needs_an_extra_names_it():
     done = python("-c", IMPORT_EVERYTHING)
     assert done.returncode == 0, done.stderr
     errors = dict(line.split(" ", 1) for line in done.stdout.splitlines())
-    # The HTTP server imports this one only after it has found h2.
-    errors.pop("kube_actors.apiserver.http.multiplexed")
     extras = {name: text.partition("'kube-actors[")[2][:-2] for name, text in errors.items()}
     assert extras["kube_actors.client.remote"] == "operators"
-    assert extras["kube_actors.etcd"] == "etcd"
     offered = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     assert {
         name: errors[name]

@@ -7,7 +7,6 @@ import anyio
 
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
 from kube_actors.cli.errors import as_failure
-from kube_actors.cli.etcd.extra import load_etcd
 from kube_actors.cli.etcd.listener import usage_lines
 from kube_actors.cli.foreground import run_until_signal
 from kube_actors.cli.log_lines import begin_log
@@ -20,7 +19,6 @@ from kube_actors.serialization import make_private_directory
 
 def run_store_server(*, backend: str, **options: Any) -> None:
     """Serve the store until SIGINT or SIGTERM. A failure becomes a one-line command error."""
-    load_etcd()
     begin_log(options)
     quota_bytes = quota_of(options["store_quota"])
     data_dir: Path | None = options["data_dir"]

@@ -1,12 +1,7 @@
 """The etcd v3 API: a gRPC server for the built-in store, and a client for an external etcd.
 
-``serve_etcd`` is the server; ``engine`` lets a cluster keep its data in an external etcd. Requires
-the ``etcd`` extra; without it, the import error explains how to install it.
+``serve_etcd`` is the server; ``engine`` lets a cluster keep its data in an external etcd.
 """
-
-from kube_actors._base.dependencies import require_extra
-
-require_extra("etcd", "etcd's API", "h2")
 
 from kube_actors.etcd.addresses import InvalidAddress
 from kube_actors.etcd.client_certificates import ClientCertificates

@@ -1,8 +1,6 @@
 """``kube-actors up --etcd-listen`` and ``--store``: what is refused, and that they go together."""
 
 import socket
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -13,12 +11,6 @@ from tests.cluster.test_up import Up, invoke
 from tests.etcd.real_etcd import RealEtcd, etcdctl
 
 OPEN = "--etcd-insecure-admit-every-local-process"
-WITHOUT = """
-import sys
-sys.modules["h2"] = None
-from kube_actors.cli import main
-main()
-"""
 
 
 @pytest.mark.parametrize(
@@ -76,20 +68,6 @@ def test_what_cannot_be_is_refused_in_one_line(
     assert said in done.output
     assert done.output.count("\n") == 1
     assert done.output.startswith("error: ")
-
-
-@pytest.mark.system
-def test_without_the_extra_it_says_how_to_get_it(tmp_path: Path) -> None:
-    done = subprocess.run(
-        [sys.executable, "-c", WITHOUT, "up", "--store", "etcd=http://127.0.0.1:1"],
-        cwd=tmp_path,
-        capture_output=True,
-        text=True,
-        check=False,
-        env={"PYTHONPATH": str(Path(__file__).parent.parent.parent)},
-    )
-    assert done.returncode == 1
-    assert done.stderr == "error: etcd's API needs h2: pip install 'kube-actors[etcd]'\n"
 
 
 @pytest.mark.system

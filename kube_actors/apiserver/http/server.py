@@ -11,7 +11,6 @@ from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import lru_cache, partial
 from importlib import import_module
-from importlib.util import find_spec
 from itertools import islice
 from typing import Any
 
@@ -132,14 +131,13 @@ async def serve(
     limits: Limits | None = None,
     drain: Drain | None = None,
     grace_s: float = 5.0,
-    http2: bool = True,
 ) -> None:
     """Serve ``app`` on every connection ``listener`` accepts, until cancelled or drained.
 
-    This sets the ALPN protocols on ``tls``: with ``http2``, also HTTP/2 if its extra is installed.
+    This sets the ALPN protocols on ``tls`` to HTTP/2 and HTTP/1.1.
     """
     draining = drain or Drain()
-    handle = connection_handler(app, tls=tls, limits=limits, drain=draining, http2=http2)
+    handle = connection_handler(app, tls=tls, limits=limits, drain=draining)
     async with anyio.create_task_group() as connections, anyio.create_task_group() as accepting:
         accepting.start_soon(tcp_listening.serve, listener, handle, connections, _trouble)
         await draining.wait_begun()
@@ -155,11 +153,10 @@ def connection_handler(
     tls: ssl.SSLContext | None = None,
     limits: Limits | None = None,
     drain: Drain | None = None,
-    http2: bool = True,
 ) -> Callable[[AnyByteStream], Coroutine[Any, Any, None]]:
     """Return the function with which ``serve`` serves and closes each accepted connection."""
     if tls is not None:
-        tls.set_alpn_protocols(["h2", "http/1.1"] if http2 and find_spec("h2") else ["http/1.1"])
+        tls.set_alpn_protocols(["h2", "http/1.1"])
     chosen, draining = limits or Limits(), drain or Drain()
     streams = anyio.Semaphore(chosen.connections_max)
 
@@ -226,7 +223,7 @@ async def _negotiated(
 ) -> Callable[..., Awaitable[None]]:
     if stream.extra(TLSAttribute.alpn_protocol, None) != "h2":
         return serve_connection
-    # HTTP/2 is an optional extra, and too slow to import on the event loop.
+    # HTTP/2 is too slow to import on the event loop.
     await run_in_thread_or_inline(partial(import_module, f"{__package__}.multiplexed"))
     from kube_actors.apiserver.http import multiplexed
 

@@ -4,7 +4,6 @@ import math
 import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
-from importlib.util import find_spec
 from typing import Final, NamedTuple
 
 import anyio
@@ -117,7 +116,7 @@ class Visitor:
         pod, port = pods[backends[0]], backends[0].port
         scheme = declared_scheme(pod, port)
         wanted = pages_of(pod, port, host, paths)
-        if scheme is None and (check := grpc_check(pod, port)) and find_spec("h2"):
+        if scheme is None and (check := grpc_check(pod, port)):
             scheme, wanted = "HTTP", [check]
         if scheme is None:
             scheme = await self._find_scheme(backends[0], wanted[0])

@@ -1,6 +1,5 @@
 """The command-line options that serve the store over the etcd API, or use an external etcd.
 
 The etcd endpoint accepts clients with a certificate issued for it or, on a Unix socket, the OS user
-who runs the server. It is open to all local processes only after an explicit opt-in. If the
-``etcd`` extra is missing, the error says how to install it.
+who runs the server. It is open to all local processes only after an explicit opt-in.
 """

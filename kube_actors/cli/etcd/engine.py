@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors.cli.errors import as_usage_error
-from kube_actors.cli.etcd.extra import load_etcd
 from kube_actors.serialization import InputError, read_secret
 
 if TYPE_CHECKING:
@@ -23,7 +22,8 @@ def store_engine(options: dict[str, Any]) -> "Engine":
     text: str = options["store"]
     if not text.startswith(_PREFIX):
         raise click.UsageError(f"--store takes etcd=http://HOST:PORT[,…], not {text!r}")
-    etcd = load_etcd()
+    from kube_actors import etcd
+
     with as_usage_error(ValueError, prefix="--store: "):
         made: Engine = etcd.engine(
             text.removeprefix(_PREFIX),

@@ -11,7 +11,6 @@ import click
 from anyio.abc import TaskGroup
 
 from kube_actors.cli.errors import as_failure, as_usage_error
-from kube_actors.cli.etcd.extra import load_etcd
 from kube_actors.cli.parameters import reject_given
 from kube_actors.cluster import Cluster, InvalidConfig, cluster_number
 from kube_actors.cluster.etcd import (
@@ -39,11 +38,9 @@ def listen_of(options: Mapping[str, Any]) -> EtcdListen | None:
         reject_given("--etcd-listen", "--etcd-allow-subject", "--etcd-insecure-*")
         return None
     with as_usage_error(InvalidConfig):
-        listen = EtcdListen.parse(
+        return EtcdListen.parse(
             options["etcd_listen"], options["etcd_subjects"], insecure=options["etcd_insecure"]
         )
-    load_etcd()
-    return listen
 
 
 @asynccontextmanager

@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Mapping, Sequence
-from importlib.util import find_spec
 from typing import Any, Literal, cast, get_args
 
 import attrs
@@ -177,8 +176,6 @@ class NodeSpec:
             raise InvalidConfig(
                 f"the runtime {self.runtime} needs {wanted}: see `kube-actors doctor`"
             )
-        if self.runtime == "cri" and find_spec("h2") is None:
-            raise InvalidConfig("the runtime cri needs the extra kube-actors[cri]")
         if self.runtime == "cri" and not os.access(self.cri_socket, os.W_OK):
             raise InvalidConfig(
                 f"{self.cri_socket} is not a socket this user can write to: is containerd running?"

@@ -1,8 +1,7 @@
 """Wires etcd's API to listeners: for the store of a cluster, or for a store without Kubernetes.
 
 Every listener follows the same rules: TLS with client certificates, a Unix socket for this user,
-or plain TCP on loopback after an explicit opt-in. Serving needs the extra ``etcd``; importing this
-package does not.
+or plain TCP on loopback after an explicit opt-in.
 """
 
 from kube_actors.cluster.etcd.address import CannotListen, EtcdListen

@@ -56,7 +56,7 @@ class _Served(NamedTuple):
 class StoreServer(Lifecycle[_Served]):
     """A Raft group of store members in this event loop, each with an etcd endpoint.
 
-    Use it with ``async with``, or ``start`` and ``stop`` it. It needs the extra ``etcd``.
+    Use it with ``async with``, or ``start`` and ``stop`` it.
 
     Args:
         members: 1, 3 or 5. By default as many as ``data_dir`` holds, or 1.

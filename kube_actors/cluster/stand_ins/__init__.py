@@ -1,9 +1,9 @@
 """Stand-ins for the programs with which a test suite starts its own Kubernetes.
 
 The suite starts a small script in place of ``kube-apiserver``, ``etcd`` or ``kind``. That script
-only relays its command line, and this process does the work. So the clusters of all suites share
-one interpreter, and on skipped time the tracer does not stop them at their system calls.
-Stand-ins need a POSIX system.
+only relays its command line, and this process does the work. So a cluster starts without a new
+interpreter, and on skipped time the tracer does not stop it at its system calls. Only envtest's
+parallel control planes get processes of their own. Stand-ins need a POSIX system.
 """
 
 from kube_actors.cluster.stand_ins.envtest import Envtest

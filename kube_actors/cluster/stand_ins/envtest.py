@@ -1,18 +1,16 @@
 """Stand-ins for the ``etcd`` and ``kube-apiserver`` that controller-runtime's envtest starts.
 
-Each ``kube-apiserver`` is a cluster with one master, and without nodes or a scheduler. Its store is
-in memory. The ``etcd`` only responds to health checks, takes that store down when it stops, and
-keeps a snapshot of the store while the suite restarts its API server.
+Each ``kube-apiserver`` is a control plane with a store of its own. The ``etcd`` only responds to
+health checks, takes that store down when it stops, and keeps a snapshot of the store while the
+suite restarts its API server.
 """
 
 import os
 import re
 import shutil
-import ssl
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AsyncExitStack
 from fnmatch import fnmatchcase
-from functools import partial
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
@@ -22,15 +20,13 @@ import attrs
 
 from kube_actors._base.frozen import define
 from kube_actors.api import DEFAULT_RELEASE, Release, release_of
-from kube_actors.apiserver.auth import server_context
-from kube_actors.apiserver.http import serve
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config.cluster import ClusterConfig
-from kube_actors.cluster.config.timings import Timings
-from kube_actors.cluster.load_balancer import listen
-from kube_actors.cluster.stand_ins.apiserver_flags import ApiServerFlags, read_apiserver_flags
+from kube_actors.cluster.stand_ins.apiserver_flags import read_apiserver_flags
+from kube_actors.cluster.stand_ins.control_plane import ControlPlane, run_control_plane, serving
 from kube_actors.cluster.stand_ins.go_flags import split_flags
 from kube_actors.cluster.stand_ins.server import Invocation, Program, Refused
+from kube_actors.cluster.stand_ins.worker import run_in_child
 
 _HELP: Final = "A stand-in of kube_actors; see `kube-actors run --help`."
 """envtest passes some flags only if the help lists them, and the stand-ins need none of those."""
@@ -46,11 +42,6 @@ _ETCD_FLAGS: Final = (
     ),
 )
 """Patterns of the flags that are honoured, or that change nothing for a client of the API."""
-_EVENT_TURNS: Final = 3
-"""The iterations of the event loop in which a committed write reaches the watches' sockets.
-
-With more, a cached read would miss a write less often than under envtest, and hide that race.
-"""
 _VERSION: Final = "ENVTEST_K8S_VERSION"
 """The variable in which kubebuilder's Makefiles have the version for ``setup-envtest``."""
 _EXPORTED_VERSION: Final = f"KUBE_ACTORS_{_VERSION}"
@@ -73,6 +64,7 @@ class Envtest:
     """The programs of envtest. Each control plane runs the built-in ``controllers``, or none.
 
     ``on_start`` gets each control plane before the control plane serves its first request.
+    Without it, control planes that run at the same time get a process each.
     ``release`` is the version that the user has chosen; without it, the suite's Makefile chooses.
     Raises InvalidConfig if a controller is unknown.
     """
@@ -80,12 +72,13 @@ class Envtest:
     def __init__(
         self,
         controllers: Sequence[str] = (),
-        on_start: Callable[[Cluster], object] = lambda cluster: None,
+        on_start: Callable[[Cluster], object] | None = None,
         release: Release | None = None,
     ) -> None:
         self._on_start, self._release = on_start, release
         self._controllers = ClusterConfig(controllers=tuple(controllers or ["-*"])).controllers
         self._etcd_by_url: dict[str, _Etcd] = {}
+        self._served_here = 0
         self.unused = (
             "the command started no control plane of kube_actors. Either it ran no envtest suite "
             "(pass -count=1 if Go has cached the result), or the suite sets UseExistingCluster or "
@@ -136,7 +129,7 @@ class Envtest:
             for url in urls:
                 if not url.startswith("http://"):
                     raise Refused(f"--listen-client-urls takes only http:// URLs, not {url!r}")
-                await stack.enter_async_context(_serving(_health, urlsplit(url).netloc, None))
+                await stack.enter_async_context(serving(_health, urlsplit(url).netloc, None))
                 self._etcd_by_url[url] = etcd
                 stack.callback(self._etcd_by_url.pop, url)
             await invocation.stop_requested.wait()
@@ -158,42 +151,34 @@ class Envtest:
         etcd = next(known, None) or _Etcd()
         if etcd.is_in_use:
             raise Refused("--etcd-servers: a second API server on one etcd is not supported")
-        try:
-            tls = server_context(flags.certificate, flags.client_authority_pem)
-        except ssl.SSLError as error:
-            raise Refused(f"its serving certificate or key is invalid: {error}") from None
         etcd.is_in_use = True
         try:
-            async with self._control_plane(flags, etcd.snapshot) as cluster:
-                self._on_start(cluster)
-                async with (
-                    _serving(_events_first(cluster.app), flags.listen, tls),
-                    anyio.create_task_group() as tasks,
-                ):
-                    self.unused = ""
-                    tasks.start_soon(_stop_store_with, etcd, cluster)
-                    await invocation.stop_requested.wait()
-                    tasks.cancel_scope.cancel()
-                if not etcd.stopped.is_set():
-                    etcd.snapshot = await cluster.snapshot()
+            arguments, directory = tuple(invocation.arguments), invocation.directory
+            plane = ControlPlane(arguments, directory, release, self._controllers, etcd.snapshot)
+            etcd.snapshot = await self._run(plane, invocation.stop_requested, etcd.stopped)
         finally:
             etcd.is_in_use = False
         return 0
 
-    def _control_plane(self, flags: ApiServerFlags, snapshot: bytes | None) -> Cluster:
-        cluster = Cluster(
-            masters=1,
-            nodes=0,
-            listen=None,
-            dns=False,
-            scheduler=False,
-            controllers=self._controllers,
-            timings=Timings(paced_controllers=True),
-            snapshot=snapshot,
-        )
-        settings = {**flags.settings, "standalone": True, "unenforced": {}}
-        cluster._plan = attrs.evolve(cluster._plan, api_settings=settings)
-        return cluster
+    async def _run(
+        self, plane: ControlPlane, stop: anyio.Event, etcd_stopped: anyio.Event
+    ) -> bytes | None:
+        """Run a control plane here, or in a child process while this one has another to serve."""
+        if self._served_here and self._on_start is None and (os.process_cpu_count() or 1) > 1:
+            return await run_in_child(plane, stop, etcd_stopped, self._note_use)
+        self._served_here += 1
+        try:
+            return await run_control_plane(plane, stop, etcd_stopped, self._started)
+        finally:
+            self._served_here -= 1
+
+    def _note_use(self) -> None:
+        self.unused = ""
+
+    def _started(self, cluster: Cluster) -> None:
+        self._note_use()
+        if self._on_start is not None:
+            self._on_start(cluster)
 
 
 def _release_of_makefile(environment: Mapping[str, str]) -> Release:
@@ -209,44 +194,6 @@ def _release_of_makefile(environment: Mapping[str, str]) -> Release:
         return release_of(re.sub(r"^~|(\.[x*])?!?$", "", selector))
     except ValueError as error:
         raise Refused(f"{_VERSION}: {error}; --kubernetes-version overrides it") from None
-
-
-async def _stop_store_with(etcd: _Etcd, cluster: Cluster) -> None:
-    """Make a control plane's writes fail once the suite has stopped its etcd."""
-    await etcd.stopped.wait()
-    cluster.faults.kill("store/1")
-
-
-@asynccontextmanager
-async def _serving(app: Any, address: str, tls: ssl.SSLContext | None) -> AsyncIterator[None]:
-    try:
-        listener, _, _ = await listen(address)
-    except (OSError, ValueError) as error:
-        raise Refused(getattr(error, "strerror", None) or f"cannot listen on {address}") from None
-    async with listener, anyio.create_task_group() as tasks:
-        # HTTP/1.1 is faster here, and a suite's races do not depend on an installed extra.
-        tasks.start_soon(partial(serve, app, listener, tls=tls, http2=True))
-        yield
-        tasks.cancel_scope.cancel()
-
-
-def _events_first(app: Any) -> Any:
-    """Wrap the API, so that the response to a write does not overtake the write's watch events.
-
-    kube-apiserver sends both at about the same time. Many suites read from a controller's cache
-    right after a write, and would nearly always fail if the response came first.
-    """
-
-    async def wrapped(scope: Any, receive: Any, send: Any) -> None:
-        async def send_later(message: Any) -> None:
-            if message["type"] == "http.response.start":
-                for _ in range(_EVENT_TURNS):
-                    await anyio.lowlevel.checkpoint()
-            await send(message)
-
-        await app(scope, receive, send if scope.get("method", "GET") == "GET" else send_later)
-
-    return wrapped
 
 
 async def _health(scope: Any, _: Any, send: Any) -> None:

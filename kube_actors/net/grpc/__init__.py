@@ -6,12 +6,8 @@ and ``tables`` use protobuf.
 
 Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 
-The etcd API, gRPC probes and the CRI runtime use it. It needs the extra ``grpc``.
+The etcd API, gRPC probes and the CRI runtime use it.
 """
-
-from kube_actors._base.dependencies import require_extra
-
-require_extra("grpc", "gRPC", "h2")
 
 from kube_actors.net.grpc import health, link
 from kube_actors.net.grpc.call import Call

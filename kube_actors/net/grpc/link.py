@@ -7,6 +7,7 @@ error raises ``LinkBroken``; ``data_to_send`` then returns the GOAWAY frame with
 
 from collections import deque
 from collections.abc import Iterable
+from functools import lru_cache
 
 from attrs import define, frozen
 from h2.config import H2Configuration
@@ -27,7 +28,7 @@ from h2.events import (
 )
 from h2.exceptions import H2Error, NoSuchStreamError, StreamClosedError
 from h2.settings import SettingCodes, Settings
-from hpack import Decoder, HeaderTuple
+from hpack import Decoder, Encoder, HeaderTuple
 from hpack.exceptions import HPACKError
 from hyperframe.exceptions import HyperframeError
 from hyperframe.frame import Frame, GoAwayFrame
@@ -36,6 +37,7 @@ from kube_actors.net.grpc.status import Headers
 
 _HARMLESS = frozenset(SettingCodes) - {SettingCodes.HEADER_TABLE_SIZE}
 _KEPT_SETTINGS_MAX, _TABLE_BYTES = 64, 4096
+_EMPTY_ENCODER = Encoder()
 STREAM_WINDOW = 1 << 20
 CONNECTION_WINDOW = 16 << 20
 OUTPUT_BYTES = 1 << 20
@@ -136,6 +138,21 @@ class _Trimming(Decoder):
         ]
 
 
+class _Stateless(Encoder):
+    """HPACK encoder without a dynamic table, so that each field's bytes can be cached.
+
+    Searching that table costs more than sending a response's few fields in full.
+    """
+
+    def add(self, to_add: tuple[bytes, bytes], sensitive: bool, huffman: bool = False) -> bytes:
+        return _encode_field(to_add)
+
+
+@lru_cache(maxsize=512)
+def _encode_field(field: tuple[bytes, bytes]) -> bytes:
+    return _EMPTY_ENCODER.add(field, sensitive=True)
+
+
 class _Draining(H2Connection):
     """Lets open streams finish after a graceful GOAWAY (RFC 9113, 6.8); ``h2`` would end them."""
 
@@ -164,6 +181,8 @@ class Link:
         )
         self._h2 = _Draining(config) if client else H2Connection(config)
         self._h2.decoder = _Trimming(self._h2.decoder.max_header_list_size)
+        if not client:
+            self._h2.encoder = _Stateless()
         self._outboxes: dict[int, _Outbox] = {}
         self._kept_settings = 0
         settings: dict[SettingCodes, int] = {
@@ -313,6 +332,11 @@ class Link:
         """Return how many bytes of a stream are queued because of flow control."""
         box = self._outboxes.get(stream)
         return box.waiting if box is not None else 0
+
+    @property
+    def is_backed_up(self) -> bool:
+        """True if any stream has data that waits for flow control."""
+        return bool(self._outboxes)
 
     @property
     def streams_left(self) -> bool:

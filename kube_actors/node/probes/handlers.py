@@ -170,10 +170,8 @@ def _quoted(text: str) -> str:
 
 
 async def _grpc(action: dict[str, Any], pod_ip: str, timeout_s: float) -> None:
-    try:
-        from kube_actors.net.grpc import Endpoint, health
-    except ImportError:
-        raise ProbeErrored("gRPC probes need an extra: pip install 'kube-actors[grpc]'") from None
+    from kube_actors.net.grpc import Endpoint, health
+
     endpoint, service = Endpoint(pod_ip, action["port"]), action.get("service") or ""
     if failure := await health.check(endpoint, service, timeout_s, format_duration(timeout_s)):
         raise ProbeFailed(failure)

@@ -51,13 +51,13 @@ class Environment:
             "--service-cluster-ip-range=10.0.0.0/24",
         ]
 
-    def client(self, user="admin", groups=("system:masters",), trusted_by=None):
+    def client(self, user="admin", groups=("system:masters",), trusted_by=None, http2=False):
         """Return a client with a certificate of this environment, or of ``trusted_by``."""
         authority = (trusted_by or self)._client_authority
         pair = issue_client(authority, user, groups, **self._sources) if user else None
         tls = client_context(self._server_authority.certificate_pem, pair)
         url = f"https://127.0.0.1:{self.port}"
-        return httpx.AsyncClient(base_url=url, verify=tls, trust_env=False, timeout=60)
+        return httpx.AsyncClient(base_url=url, verify=tls, trust_env=False, timeout=60, http2=http2)
 
     @asynccontextmanager
     async def etcd(self):

@@ -3,18 +3,20 @@
 import os
 import shutil
 import ssl
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 import anyio
 import httpx
+import psutil
 import pytest
 
 from kube_actors import Cluster
 from kube_actors.api import DEFAULT_RELEASE, Release
 from kube_actors.cluster.kind_replacement import Hiding
 from kube_actors.cluster.stand_ins import Envtest, serving
-from kube_actors.cluster.stand_ins.envtest import _events_first
+from kube_actors.cluster.stand_ins.control_plane import _events_first
 from tests.cluster.stand_ins.environment import Environment
 from tests.support.polling import NotYet, eventually
 from tests.support.programs import ETCD, find_program
@@ -253,6 +255,7 @@ async def test_the_response_to_a_write_does_not_overtake_its_watch_event():
     assert order == ["event", "response"]
 
 
+@pytest.mark.system
 async def test_environments_that_run_together_share_neither_objects_nor_users(tmp_path):
     async with stand_ins(tmp_path) as served:
         first, second = served.environment("first"), served.environment("second")
@@ -264,6 +267,66 @@ async def test_environments_that_run_together_share_neither_objects_nor_users(tm
                     await stranger.get(CONFIG_MAPS)
             async with first.client("alice", ()) as alice:
                 assert (await alice.get(CONFIG_MAPS)).status_code == 403
+
+
+def workers():
+    children = psutil.Process().children()
+    return [each for each in children if each.is_running() and "stand_ins.worker" in words(each)]
+
+
+def words(process):
+    with suppress(psutil.Error):
+        return " ".join(process.cmdline())
+    return ""
+
+
+@pytest.fixture
+def two_cores(monkeypatch):
+    monkeypatch.setattr(os, "process_cpu_count", lambda: 2)
+
+
+@pytest.mark.system
+@pytest.mark.both_loops
+async def test_a_parallel_control_plane_has_its_own_process_and_works_alike(tmp_path, two_cores):
+    async with stand_ins(tmp_path) as served, served.environment("first").running():
+        assert workers() == []
+        second = served.environment("second")
+        async with AsyncExitStack() as etcd:
+            await etcd.enter_async_context(second.etcd())
+            async with second.apiserver(), second.client() as client:
+                assert len(workers()) == 1
+                await create(client, CONFIG_MAPS, "kept")
+            async with second.apiserver(), second.client() as client:
+                assert await names(client, CONFIG_MAPS) == ["kept"]
+                await etcd.aclose()
+                body = {"metadata": {"name": "after"}}
+                await eventually(partial(until_write_fails, client, body))
+        assert workers() == []
+
+
+async def until_write_fails(client, body):
+    if (await client.post(f"{CONFIG_MAPS}?timeout=100ms", json=body)).status_code < 500:
+        raise NotYet
+
+
+@pytest.mark.system
+async def test_a_parallel_control_plane_that_cannot_listen_or_dies_says_so(tmp_path, two_cores):
+    async with stand_ins(tmp_path) as served:
+        first, second = served.environment("first"), served.environment("second")
+        async with first.apiserver():
+            assert (await served.run_apiserver(*first.flags())).returncode == 1
+            async with second.apiserver() as process:
+                workers()[0].kill()
+                assert await process.wait() == 1
+    assert "already in use" in served.reports[0]
+    assert served.reports[1].endswith("the process of its control plane has died")
+
+
+async def test_a_control_plane_speaks_http2(tmp_path):
+    async with stand_ins(tmp_path) as served:
+        environment = served.environment()
+        async with environment.apiserver(), environment.client(http2=True) as client:
+            assert (await client.get(CONFIG_MAPS)).http_version == "HTTP/2"
 
 
 @pytest.mark.both_loops

@@ -1,4 +1,4 @@
-"""HTTP/2 (RFC 9113) support, with the same limits as HTTP/1.1; needs the ``http2`` extra.
+"""HTTP/2 (RFC 9113) support, with the same limits as HTTP/1.1.
 
 One task reads a connection, one writes it, and each request has its own. An error that would close
 an HTTP/1.1 connection resets only one stream here.

@@ -16,6 +16,7 @@ from anyio.abc import AnyByteStream, TaskGroup
 from h2.errors import ErrorCodes
 
 from kube_actors.actor.loop import loop_time
+from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.asgi_types import AsgiApp
 from kube_actors.apiserver.http.connection import PEER_FAULTS, Closable, Endpoint
 from kube_actors.apiserver.http.exchange import ClientGone
@@ -45,10 +46,11 @@ class _Connection:
     ) -> None:
         self.link = link.Link(client=False, streams_max=limits.streams_max, window=_WINDOW_BYTES)
         self.limits = limits
-        self.output = Signal()
+        self._output = Signal()
         self._app = app
         self._room = room
         self._stream = stream
+        self._bare = stream if isinstance(stream, BareStream) else None
         self._endpoint = endpoint
         self._streams: dict[int, Stream] = {}
         self._written = Signal()
@@ -95,20 +97,36 @@ class _Connection:
         frames = Frames(min(self.limits.head_bytes_max, _BLOCK_BYTES_MAX))
         while True:
             data = await self._stream.receive()
-            for count, (frame, costly) in enumerate(frames.cut(data), 1):
+            for count, (frame, costly) in enumerate(frames.cut(data)):
+                if count and (costly or count % _FRAMES_AT_ONCE == 0):
+                    await anyio.lowlevel.checkpoint()
                 for happening in self.link.receive(frame):
                     self._happened(happening, requests)
-                if costly or count % _FRAMES_AT_ONCE == 0:
-                    await anyio.lowlevel.checkpoint()
             # Release the buffers, which an idle connection would otherwise keep alive.
             data = frame = b""
-            self.output.notify()
+            self.flush()
             if self._writing:
                 await self._written.wait()
+
+    def flush(self) -> bool:
+        """Write the link's output without waiting; return False if the writer's task must do so."""
+        if self._bare is not None and not (self._writing or self._ended or self.link.is_backed_up):
+            data = self.link.data_to_send()
+            try:
+                if not data or self._bare.send_nowait(data):
+                    return True
+                self._writing = True
+            except PEER_FAULTS:
+                self._life.cancel()
+        self._output.notify()
+        return False
 
     async def _write(self) -> None:
         with suppress(TimeoutError, *PEER_FAULTS):
             while True:
+                if self._writing and self._bare is not None:
+                    with anyio.fail_after(self.limits.send_timeout_s):
+                        await self._bare.flush()
                 data = self.link.data_to_send()
                 self._writing = True
                 for start in range(0, len(data), self.limits.piece_bytes):
@@ -117,14 +135,14 @@ class _Connection:
                 self._writing = False
                 self._written.notify()
                 if not data:
-                    await self.output.wait()
+                    await self._output.wait()
         self._life.cancel()
 
     async def wait_sent(self, stream: int) -> None:
         if self._writing and not self._ended:
             # The write in progress carries earlier data, so wait for it first.
             await self._written.wait()
-        self.output.notify()
+        self._output.notify()
         while not self._ended:
             await self._written.wait()
             if not self.link.waiting(stream):
@@ -185,6 +203,7 @@ class _Connection:
         else:
             self.link.reset(stream.number, ErrorCodes.INTERNAL_ERROR)
         stream.take()
+        self.flush()
         del self._streams[stream.number]
         self._room.release()
         self._mind_idleness()

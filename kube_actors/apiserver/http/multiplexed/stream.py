@@ -22,8 +22,9 @@ class Shared(Protocol):
 
     link: link.Link
     limits: Limits
-    output: Signal
-    """Notified when there is something to write."""
+
+    def flush(self) -> bool:
+        """Begin to write the link's output, and return whether all of it is written already."""
 
     @property
     def is_crowded(self) -> bool:
@@ -79,11 +80,10 @@ class Stream:
                 await self.changed.wait()
             elif request.chunks or request.complete:
                 self._body_given = request.complete
-                return {
-                    "type": "http.request",
-                    "body": self.take(),
-                    "more_body": not request.complete,
-                }
+                body = self.take()
+                if not request.complete:
+                    self._shared.flush()
+                return {"type": "http.request", "body": body, "more_body": not request.complete}
             else:
                 await self._wait_body()
         return {"type": "http.disconnect"}
@@ -94,14 +94,13 @@ class Stream:
         self.request.chunks.clear()
         self._shared.link.consumed(self.number, self.unread)
         self.unread = 0
-        self._shared.output.notify()
         return body
 
     async def _wait_body(self) -> None:
         if self.request.expects_continue and not self.started:
             self.request.expects_continue = False
             self._shared.link.headers(self.number, [(b":status", b"100")])
-            self._shared.output.notify()
+            self._shared.flush()
         with anyio.CancelScope(deadline=self._body_deadline_s):
             await self.changed.wait()
             return
@@ -136,15 +135,19 @@ class Stream:
             self._head = []
         if piece or last:
             shared.link.data(self.number, piece, end=last)
+        if not shared.flush():
+            await self._wait_sent(whole)
+        if last:
+            self.finished = True
+            self.changed.notify()
+
+    async def _wait_sent(self, whole: bool) -> None:
         # Under load, time out sooner: otherwise untrusted clients with closed flow-control windows
         # could fill every stream slot with undelivered error responses.
+        shared, limits = self._shared, self._shared.limits
         hurry = whole and shared.is_crowded and shared.link.waiting(self.number)
-        limits = shared.limits
         with anyio.move_on_after(limits.lingering_timeout_s if hurry else limits.send_timeout_s):
             await shared.wait_sent(self.number)
-            if last:
-                self.finished = True
-                self.changed.notify()
             return
         self.gone = True
         raise ClientGone("the client is not reading the response")
