@@ -18,7 +18,7 @@ from pathlib import Path
 from random import Random
 from typing import Protocol, runtime_checkable
 
-from attrs import evolve, field
+from attrs import asdict, evolve, field
 from attrs.validators import ge
 
 from kube_actors._base.frozen import frozen
@@ -161,7 +161,7 @@ class IdentityFile:
 
     def keep(self, identity: Identity) -> None:
         """Replace the file atomically: write a temporary file, sync, rename, sync the directory."""
-        write_private(self._path, json.dumps(_CONVERTER.write(identity)).encode() + b"\n")
+        write_private(self._path, json.dumps(asdict(identity)).encode() + b"\n")
         sync_directory(self._directory)
 
     def set_aside(self) -> None:

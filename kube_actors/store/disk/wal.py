@@ -50,6 +50,7 @@ from kube_actors.store.disk.recovery import (
 from kube_actors.store.disk.sectors import escape_overhead_max
 
 IOV_MAX = 512
+SMALL_FRAME_BYTES, ZEROS_AHEAD_BYTES = 16 << 10, 256 << 10
 OWNER_WITHIN_BYTES = 1 << 14
 """A file's ``Owner`` record, if it has one, lies within this many bytes of its start."""
 
@@ -71,7 +72,7 @@ class WriteAheadLog:
         self._segments: list[Segment] = []
         self._highest_index = 0
         """The highest entry index in the current segment."""
-        self._offset = 0
+        self._offset = self._written_until = 0
         self._sequence = 1
         self.log_id = 0
         self.owner: Owner | None = None
@@ -205,12 +206,24 @@ class WriteAheadLog:
 
         It is one write call, so a killed process leaves whole pages, not half a sector.
         """
-        write_all(self._file, (frame,), self._offset)
+        write_all(self._file, (frame, self._zeros_after(frame)), self._offset)
         try:
             sync_data(self._file)
         except OSError as error:
             # Fatal even for ENOSPC: the page cache may now differ from the disk.
             raise DiskFailed(f"{self.directory}: {error}") from error
+
+    def _zeros_after(self, frame: bytes) -> bytes:
+        """Return the zeros to write behind a small frame that reaches blocks never written before.
+
+        A sync into a block that is only allocated must also commit the file system's journal. The
+        next small frames overwrite these zeros, and need no such commit.
+        """
+        end = self._offset + len(frame)
+        if end <= self._written_until or len(frame) > SMALL_FRAME_BYTES:
+            return b""
+        self._written_until = min(end + ZEROS_AHEAD_BYTES, self._segments[-1].size)
+        return bytes(self._written_until - end)
 
     def _roll(self, size: int) -> None:
         """Start a new segment, whose head repeats the state that must outlive older segments."""
@@ -253,7 +266,7 @@ class WriteAheadLog:
         self._file = file
         self._highest_index = 0
         self._segments.append(Segment(number, path, file_bytes, 0))
-        self._offset = len(head_frame)
+        self._offset = self._written_until = len(head_frame)
         self._sequence += 1
 
     def _closing_frame(self, number: int) -> bytes:

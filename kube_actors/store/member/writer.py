@@ -127,13 +127,17 @@ class Writer:
         if ready.snapshot is not None:
             self._installing = True
         apply_later = self._installing
-        if ready.committed_entries and not apply_later:
-            self._applier.apply(ready.committed_entries)
         if ready.hard_state is not None:
             self._hard_state = ready.hard_state
-        if ready.must_sync or self.busy or apply_later:
-            if not (self.busy or apply_later) and self._try_save_inline(ready):
-                return
+        may_save_inline = ready.must_sync and not (self.busy or apply_later)
+        # A leader's clients wait for the applying. The leader waits for a follower's save.
+        saves_first = may_save_inline and not replica.raft.is_leader
+        is_saved = saves_first and self._try_save_inline(ready)
+        if ready.committed_entries and not apply_later:
+            self._applier.apply(ready.committed_entries)
+        if is_saved or (may_save_inline and not saves_first and self._try_save_inline(ready)):
+            replica.raft.advance(ready)
+        elif ready.must_sync or self.busy or apply_later:
             if not self.busy:
                 self._wakeup.wake()
             self._waiting.append((ready, apply_later))
@@ -160,7 +164,6 @@ class Writer:
             if ready.messages_after_persist:
                 callbacks.send(ready.messages_after_persist)
                 self._flush()
-            self._replica.raft.advance(ready)
         return saved
 
     async def run(self) -> None:

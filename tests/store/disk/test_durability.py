@@ -14,6 +14,7 @@ from kube_actors.actor import ActorCrashed, ActorError
 from kube_actors.raft import HardState
 from kube_actors.store import CorruptLog, DiskFailed, FileDisk, OutcomeUnknown, Range, Watch
 from kube_actors.store.disk import Disk
+from kube_actors.store.member.writer import Writer
 from tests.host.failing_sync import replace_sync
 from tests.store.groups import open_group, put, write_until_it_works
 
@@ -115,6 +116,34 @@ async def test_member_exits_without_acknowledging_when_fsync_fails(
             await group.client.range(Range(b"a"))
     async with open_group(1, disks=[FileDisk(tmp_path, loop_s=loop_s)]) as group:
         assert (await group.client.range(Range(b"a"))).count == 1
+
+
+@pytest.mark.anyio
+async def test_a_follower_saves_new_entries_before_it_applies_committed_ones(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    accept, both = Writer.accept, []
+
+    def accept_and_note(writer, ready):
+        def apply(entries):
+            saved = writer._disk.size_bytes > size
+            both.append((writer._replica.raft.is_leader, saved))
+            type(writer._applier).apply(writer._applier, entries)
+
+        size = writer._disk.size_bytes
+        with monkeypatch.context() as patch:
+            if ready.entries and ready.committed_entries:
+                patch.setattr(writer._applier, "apply", apply)
+            accept(writer, ready)
+
+    disks = [FileDisk(tmp_path / str(number), loop_s=10.0) for number in (1, 2, 3)]
+    async with open_group(disks=disks, commit_notice_s=1.0) as group:
+        await group.client.txn(put(b"first"))
+        monkeypatch.setattr(Writer, "accept", accept_and_note)
+        for number in range(10):
+            await group.client.txn(put(b"k%d" % number))
+        await group.assert_equal()
+    assert {saved for is_leader, saved in both if not is_leader} == {True}
 
 
 @pytest.mark.anyio

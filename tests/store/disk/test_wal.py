@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from kube_actors.actor import Blob
 from kube_actors.raft import ConfigState, Entry, EntryType, HardState, SnapshotMetadata
 from kube_actors.store import CorruptLog, DiskFailed, DiskInUse, Put, Txn
-from kube_actors.store.disk import StateSnapshot
+from kube_actors.store.disk import StateSnapshot, wal
 from kube_actors.store.disk.frames import frame_size
 from kube_actors.store.disk.records import SnapshotMark
 from kube_actors.store.disk.recovery import read_log
@@ -434,3 +434,22 @@ def test_loss_of_the_segment_with_the_last_snapshots_entry_is_detected(tmp_path:
     first.unlink()
     with pytest.raises(CorruptLog, match="begins with entry 2"):
         read_back(tmp_path)
+
+
+def test_zeros_are_written_ahead_of_small_frames_once_and_never_past_the_segment(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sizes, write_at = [], wal.write_at
+
+    def note(file, parts, offset):
+        sizes.append(sum(map(len, parts)))
+        return write_at(file, parts, offset)
+
+    monkeypatch.setattr(wal, "write_at", note)
+    monkeypatch.setattr(wal, "ZEROS_AHEAD_BYTES", 3000)
+    entries = [entry(index) for index in range(1, 61)]
+    write_log(tmp_path, entries)
+    segments = sorted(tmp_path.glob("*.seg"))
+    assert {path.stat().st_size for path in segments} == {SEGMENT}
+    assert len(segments) < sum(size > 1000 for size in sizes) <= 3 * len(segments)
+    assert list(read_log(tmp_path).entries) == entries
