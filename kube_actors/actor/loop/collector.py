@@ -3,7 +3,8 @@
 A full collection scans every object and blocks the process, so its pause grows with the store.
 Here, objects that survive a young collection are frozen (``gc.freeze``) and not scanned again.
 Frozen cyclic garbage stays until the heap has doubled since the last full collection. Reference
-counting still frees everything else immediately.
+counting still frees everything else immediately. While the heap only grows, young collections find
+next to nothing, so most of them are skipped.
 
 While a cluster runs, the first threshold is at least 5,000. It is higher during boot, in a
 dedicated process, and with dozens of nodes. A higher threshold that the process already has is
@@ -25,6 +26,8 @@ _OBJECTS_PER_REQUEST = 300
 """Generous estimate of the number of live objects per in-flight request."""
 BLOCKS_MIN = 1_000_000
 """Allocated blocks (about two per object) below which a full collection is not worthwhile."""
+_SKIPS, _WORTHWHILE_OBJECTS = 7, 200
+"""This many young collections are skipped after one that has freed fewer objects than this."""
 
 
 @contextmanager
@@ -34,9 +37,10 @@ def short_collections() -> Iterator[None]:
     This affects the whole process, so do not use it when embedded in another program.
     """
     collector = _Collector()
+    gc.freeze()
     gc.callbacks.append(collector.on_collection)
     young, *older = gc.get_threshold()
-    # Nothing is frozen until the first full collection, so make that happen soon.
+    # Nothing is frozen while a full collection is due, so make that happen soon.
     gc.set_threshold(young, 0, *(_DEFAULT_OLDER if tuple(older) == _SHORT_MIDDLE else older)[1:])
     try:
         with _THRESHOLD.at_least(_SHORT_PAUSE_THRESHOLD):
@@ -54,6 +58,8 @@ def growing() -> Iterator[None]:
         yield
         if gc.isenabled() and gc.get_threshold()[1:] == _SHORT_MIDDLE:
             gc.collect(1)  # Otherwise they are scanned twice, the second time while serving.
+        elif any(isinstance(getattr(each, "__self__", None), _Collector) for each in gc.callbacks):
+            gc.freeze()  # The next collection would scan them all, only to freeze them.
 
 
 def serving(at_once: int = 0) -> AbstractContextManager[None]:
@@ -109,17 +115,27 @@ on_fork(_THRESHOLD.renew_lock)
 
 class _Collector:
     def __init__(self) -> None:
-        self._baseline_blocks = 0
-        self._awaits_full_collection = True
+        self._baseline_blocks = max(BLOCKS_MIN, sys.getallocatedblocks())
+        self._awaits_full_collection = False
+        self._skips_left = 0
 
     def on_collection(self, phase: str, info: dict[str, int]) -> None:
         """Freeze the survivors of a collection; this is a ``gc.callbacks`` hook.
 
         Once the heap has doubled, unfreeze everything until a full collection has run.
         """
-        if phase != "stop" or (self._awaits_full_collection and info["generation"] < 2):
+        is_young = info["generation"] < 2
+        if self._awaits_full_collection and is_young:
+            return
+        if phase == "start":
+            if self._skips_left and is_young:
+                gc.freeze()  # This leaves the collection nothing to scan.
             return
         gc.freeze()
+        if self._skips_left:
+            self._skips_left -= 1
+        elif is_young and info["collected"] < _WORTHWHILE_OBJECTS:
+            self._skips_left = _SKIPS
         if self._awaits_full_collection:
             self._awaits_full_collection = False
             self._baseline_blocks = max(BLOCKS_MIN, sys.getallocatedblocks())

@@ -54,6 +54,18 @@ def test_frozen_garbage_is_collected_when_the_heap_doubles(
         assert ballast
 
 
+@pytest.mark.usefixtures("really_unfreezes")
+def test_young_collections_are_skipped_only_while_they_find_little() -> None:
+    def frees_cycles(count):
+        references = [weakref.ref(Cycle()) for _ in range(count)]
+        gc.collect(0)
+        return references[0]() is None
+
+    with short_collections():
+        assert [frees_cycles(500) for _ in range(3)] == [True] * 3
+        assert [frees_cycles(1) for _ in range(9)] == [True, *[False] * 7, True]
+
+
 def test_gc_threshold_is_restored_in_any_exit_order() -> None:
     original = gc.get_threshold()
     first = ExitStack()
