@@ -102,10 +102,14 @@ class Watch[T]:
         return self
 
     async def __anext__(self) -> Event[T]:
-        event = next(self._events, None)
-        while event is None:
+        while (event := self._next_received()) is None:
             self._events = iter((await self.next_batch()).events)
-            event = next(self._events, None)
+        return event
+
+    def _next_received(self) -> Event[T] | None:
+        """Return the next event of the last batch, if there is one. This needs no event loop."""
+        if (event := next(self._events, None)) is None:
+            return None
         if event.type == "ERROR":
             raise from_status(orjson.loads(event.object))
         typed: Event[T] = Event(event.type, event.object, event.resource_version)

@@ -302,7 +302,9 @@ def gather(view: View, key: Key) -> GraphState | None:
     if node is None:
         return None
     owners = tuple(_placed(view, _owner_of(view, node, each)) for each in node.owners)
-    needed, about = node.deleting or bool(node.owners), None
+    # Dependents matter only to a terminating object, and to one that its owner's deletion takes.
+    needed = node.deleting or any(each.node is None or each.node.deleting for each in owners)
+    about = None
     if any(owner.elsewhere for owner in owners):
         own = view.kinds.find(kind)
         about = Reference(own.api_version, own.kind, namespace, name, node.uid)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from kube_actors._base.lazy import lazy_exports
 from kube_actors.node.config import DEFAULT_CAPACITY, KUBELET_SUFFIX, ExtraMount, KubeletConfig
 from kube_actors.node.images import BUILTIN_IMAGES, Catalogue, Image
+from kube_actors.node.kubelet import run_kubelet
 from kube_actors.node.name_files import hostname_of, names_of
 from kube_actors.node.pods import PodCondition, PodFaults
 from kube_actors.node.registration import HEARTBEAT_SLOTS, has_own_kubelet
@@ -21,14 +22,12 @@ from kube_actors.node.thresholds import Threshold, read_soft_thresholds, read_th
 from kube_actors.node.timestamps import format_timestamp
 
 if TYPE_CHECKING:
-    from kube_actors.node.kubelet import run_kubelet
     from kube_actors.node.runtimes import ProcessRuntime
     from kube_actors.node.standalone_pod import StandalonePod, find_image, find_images
 else:
     __getattr__, __dir__ = lazy_exports(
         __name__,
         {
-            "kube_actors.node.kubelet": ["run_kubelet"],
             "kube_actors.node.runtimes": ["ProcessRuntime"],
             "kube_actors.node.standalone_pod": ["StandalonePod", "find_image", "find_images"],
         },

@@ -14,6 +14,8 @@ from typing import Any, Concatenate, NoReturn, cast
 import anyio
 from anyio.from_thread import BlockingPortal
 
+from kube_actors.client import Watch
+
 _END = object()
 
 
@@ -116,6 +118,9 @@ class BlockingIterable(Blocking):
         items = aiter(self._target)
         while (item := self._call(anext, items, _END)) is not _END:
             yield item
+            # A call into the loop's thread costs ten times as much as an event.
+            if isinstance(items, Watch):
+                yield from iter(items._next_received, None)
 
 
 @cache

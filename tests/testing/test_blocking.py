@@ -3,6 +3,7 @@
 import inspect
 import json
 import os
+from itertools import islice
 from pathlib import Path
 from types import FunctionType
 from typing import Any
@@ -49,6 +50,19 @@ def test_every_method_is_there_with_the_same_arguments(cluster: BlockingCluster)
     assert (cluster.kubeconfig, cluster.namespace) == (real.kubeconfig, "default")
     with pytest.raises(AttributeError):
         _ = cluster.no_such_thing
+
+
+def test_a_watch_takes_a_batch_in_one_call_and_loses_none_of_it(cluster, monkeypatch) -> None:
+    names = [f"c{number}" for number in range(9)]
+    for name in names:
+        metadata = {"name": name, "labels": {"batch": "yes"}}
+        cluster.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})
+    with cluster.watch("configmaps", "default", label_selector="batch") as events:
+        calls, call = [], events._call
+        monkeypatch.setattr(events, "_call", lambda *given: calls.append(given) or call(*given))
+        seen = [*islice(events, 4), *islice(events, 5)]
+    assert [event.decode()["metadata"]["name"] for event in seen] == names
+    assert len(calls) == 2
 
 
 def test_calls_watches_pods_and_actors_block(cluster: BlockingCluster) -> None:

@@ -6,6 +6,7 @@ every pod is also Ready.
 
 import os
 import time
+from collections.abc import Callable
 
 import httpx
 import psutil
@@ -15,13 +16,15 @@ from benchmarks.harness.compared.servers import Ours, Side
 
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 UNBOUND = "/api/v1/namespaces/default/pods?fieldSelector=spec.nodeName%3D&limit=1"
+BOUND = "/api/v1/namespaces/default/pods?fieldSelector=spec.nodeName!%3D&limit=1"
 TIMEOUT_S = 180
 
 
 def start(side: Side, smoke: bool) -> Costs:
     began_s = time.perf_counter()
     with side.control_plane(nodes=1) as running, running.http() as http:
-        _roll_out(http, 1, "replicas", poll_s=0.02)
+        _create(http, 1)
+        _wait(lambda: http.get(BOUND).json()["items"], poll_s=0.02)
         return {
             "start, until a first pod is bound": (time.perf_counter() - began_s, "s"),
             "memory after the start": (_children_mb(), "MB"),
@@ -32,29 +35,38 @@ def rollout(side: Side, smoke: bool) -> Costs:
     pods, nodes = (6, 2) if smoke else (2000, 100)
     count = "readyReplicas" if isinstance(side, Ours) else "replicas"
     with side.control_plane(nodes) as running, running.http() as http:
-        _roll_out(http, 1, count, poll_s=0.02)
-        seconds = seconds_of(lambda: _roll_out(http, pods, count, poll_s=0.1))
+        _roll_out(http, 1, count)
+        seconds = seconds_of(lambda: _roll_out(http, pods, count))
         return {
             f"rollout of {pods:,} pods on {nodes} nodes": (seconds, "s"),
             "memory after the rollout": (_children_mb(), "MB"),
         }
 
 
-def _roll_out(http: httpx.Client, pods: int, count: str, poll_s: float) -> None:
-    """Create a Deployment; wait until its status' ``count`` has all pods, and all are bound."""
+def _create(http: httpx.Client, pods: int) -> str:
+    """Create a Deployment, and return its path."""
     name = f"of-{pods}"
     labels = {"app": name}
     pod = {"containers": [{"name": "app", "image": "app"}], "tolerations": [{"operator": "Exists"}]}
     template = {"metadata": {"labels": labels}, "spec": pod}
     spec = {"replicas": pods, "selector": {"matchLabels": labels}, "template": template}
     http.post(DEPLOYMENTS, json={"metadata": {"name": name}, "spec": spec}).raise_for_status()
+    return f"{DEPLOYMENTS}/{name}"
+
+
+def _roll_out(http: httpx.Client, pods: int, count: str) -> None:
+    """Create a Deployment; wait until its status' ``count`` has all pods, and all are bound."""
+    path = _create(http, pods)
+    _wait(lambda: http.get(path).json()["status"].get(count) == pods, poll_s=0.1)
+    _wait(lambda: not http.get(UNBOUND).json()["items"], poll_s=0.1)
+
+
+def _wait(is_done: Callable[[], object], poll_s: float) -> None:
     deadline_s = time.monotonic() + TIMEOUT_S
-    while time.monotonic() < deadline_s:
-        status = http.get(f"{DEPLOYMENTS}/{name}").json()["status"]
-        if status.get(count) == pods and not http.get(UNBOUND).json()["items"]:
-            return
+    while not is_done():
+        if time.monotonic() > deadline_s:
+            raise TimeoutError(f"the pods were not rolled out within {TIMEOUT_S} s")
         time.sleep(poll_s)
-    raise TimeoutError(f"{pods} pods were not rolled out within {TIMEOUT_S} s")
 
 
 def _children_mb() -> float:

@@ -89,8 +89,14 @@ def _around_time(
 # The cache helps for templates. A running pod has a unique set of a kilobyte, because of its IP.
 @lru_cache(128)
 def _compressed(tree: bytes) -> str:
-    making = zlib.compressobj(9, zlib.DEFLATED, -15, zdict=_typical())
+    making = _primed().copy()
     return base64.b85encode(making.compress(tree) + making.flush()).decode() + "."
+
+
+@cache
+def _primed() -> "zlib._Compress":
+    """Return a compressor to copy: loading the dictionary takes as long as compressing a set."""
+    return zlib.compressobj(9, zlib.DEFLATED, -15, zdict=_typical())
 
 
 def _tree(fields: str) -> bytes:

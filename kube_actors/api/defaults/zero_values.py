@@ -63,8 +63,8 @@ def _struct(name: str) -> _Hold | None:
         for key in nulls:
             if tree.get(key, []) == []:
                 tree = {**tree, key: None}
-        for key, hold in inner.items():
-            if tree.get(key) is not None and (new := hold(tree[key])) is not tree[key]:
+        for key in tree.keys() & inner.keys():
+            if (old := tree[key]) is not None and (new := inner[key](old)) is not old:
                 tree = {**tree, key: new}
         return tree
 

@@ -104,6 +104,14 @@ _POD_SPEC: Final = "io.k8s.api.core.v1.PodSpec"
 _CONTAINER_LISTS: Final = ("initContainers", "containers", "ephemeralContainers")
 
 
+class _GateTree:
+    """A field of a schema, with its gate if it has one, and the fields below that lead to gates."""
+
+    def __init__(self) -> None:
+        self.gate = ""
+        self.below: dict[str, _GateTree] = {}
+
+
 def apply_feature_gates(
     kind: Kind, new: Object, old: Object | None, enabled: Collection[str]
 ) -> Object:
@@ -113,8 +121,10 @@ def apply_feature_gates(
     """
     if kind.definition is not None:
         return new
+    used = set(_POD_EDITS)
+    _find_gates(new, _gate_tree(kind.schema), used)
     for gate, edits in _edits_by_gate(kind.schema).items():
-        if gate not in enabled:
+        if gate in used and gate not in enabled:
             pruned = _edited_by(new, edits)
             if pruned is not new and (old is None or _edited_by(old, edits) is old):
                 new = pruned
@@ -178,6 +188,33 @@ def _edits_by_gate(schema_name: str) -> Mapping[str, Sequence[tuple[_Path, Edit]
         for gate, path, edit in _gated({"$ref": schema_name}, ()):
             found.setdefault(gate, []).append((path, edit))
     return found
+
+
+@cache
+def _gate_tree(schema_name: str) -> _GateTree:
+    """Merge the paths of all gated fields of a kind, so that one walk finds those in use."""
+    root = _GateTree()
+    for gate, edits in _edits_by_gate(schema_name).items():
+        for path, edit in edits:
+            if isinstance(edit, partial):  # It drops one field, which is its argument.
+                node = root
+                for key in (*path, *edit.args):
+                    node = node.below.setdefault(key, _GateTree())
+                node.gate = gate
+    return root
+
+
+def _find_gates(value: Any, node: _GateTree, found: set[str]) -> None:
+    """Add the gates of the fields that ``value`` has to ``found``."""
+    found.add(node.gate)
+    if not (value and node.below):
+        return
+    if "*" in node.below:
+        for item in value.values() if isinstance(value, dict) else value:
+            _find_gates(item, node.below["*"], found)
+    else:
+        for key in value.keys() & node.below.keys():
+            _find_gates(value[key], node.below[key], found)
 
 
 def _gated(schema: Tree, path: _Path) -> Iterator[tuple[str, _Path, Edit]]:

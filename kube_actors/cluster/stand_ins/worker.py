@@ -22,6 +22,7 @@ from kube_actors.cluster.stand_ins.control_plane import ControlPlane, run_contro
 from kube_actors.cluster.stand_ins.server import Refused
 
 _EVENTS = ("stop", "etcd_stopped")
+_CHILD = f"import sys, {__name__} as worker; worker.main(*sys.argv[1:])"
 _STARTED = "started"
 _LOGGER = "kube_actors"
 _EXIT_S = 10.0
@@ -63,7 +64,7 @@ async def _child_process() -> AsyncIterator[Connection[Any, Any]]:
         with theirs:
             # In a session of its own, it outlives a Ctrl-C until the suite has stopped it.
             process = await anyio.open_process(
-                [sys.executable, "-P", "-m", __name__, str(theirs.fileno()), str(level)],
+                [sys.executable, "-P", "-c", _CHILD, str(theirs.fileno()), str(level)],
                 stdin=subprocess.DEVNULL,
                 stdout=None,
                 stderr=None,
@@ -118,13 +119,10 @@ async def _serve_parent(parent: Connection[Any, Any]) -> None:
         tasks.cancel_scope.cancel()
 
 
-def _main(descriptor: str, level: str) -> None:
+def main(descriptor: str, level: str) -> None:
+    """Be the child: serve the parent at the file ``descriptor``, and log from ``level`` up."""
     with Connection(int(descriptor)) as parent, short_collections():
         queue: Any = SimpleNamespace(put_nowait=parent.send)
         logging.getLogger(_LOGGER).addHandler(QueueHandler(queue))
         logging.getLogger(_LOGGER).setLevel(int(level))
         anyio.run(_serve_parent, parent)
-
-
-if __name__ == "__main__":
-    _main(*sys.argv[1:])

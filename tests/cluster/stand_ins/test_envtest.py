@@ -287,7 +287,9 @@ def two_cores(monkeypatch):
 
 @pytest.mark.system
 @pytest.mark.both_loops
-async def test_a_parallel_control_plane_has_its_own_process_and_works_alike(tmp_path, two_cores):
+async def test_a_parallel_control_plane_has_its_own_process_and_works_alike(
+    tmp_path, two_cores, capfd
+):
     async with stand_ins(tmp_path) as served, served.environment("first").running():
         assert workers() == []
         second = served.environment("second")
@@ -302,6 +304,7 @@ async def test_a_parallel_control_plane_has_its_own_process_and_works_alike(tmp_
                 body = {"metadata": {"name": "after"}}
                 await eventually(partial(until_write_fails, client, body))
         assert workers() == []
+    assert capfd.readouterr() == ("", "")
 
 
 async def until_write_fails(client, body):
