@@ -115,4 +115,6 @@ class LazyFunction:
 
 
 def _load(module: str, name: str) -> Any:
-    return getattr(import_module(module), name)
+    # The name is missing while another thread is still importing the module.
+    found = getattr(sys.modules.get(module), name, None)
+    return getattr(import_module(module), name) if found is None else found

@@ -38,6 +38,7 @@ from kube_actors.cluster import (
     sweep_scratch,
 )
 from kube_actors.cluster.kind_replacement import machine_runtime
+from kube_actors.cluster.processes import DISK_LOOP_S
 from kube_actors.serialization import InputError, expand_home
 
 
@@ -122,7 +123,10 @@ class ClusterOptions:
             extra_mounts=options["extra_mounts"],
             kubernetes_version=options["kubernetes_version"],
         )
-        return with_options(**overrides)
+        cluster = with_options(**overrides)
+        if cluster.config.masters == 1:  # Several members sync at the same time, in threads.
+            cluster._plan.disks.loop_s = DISK_LOOP_S
+        return cluster
 
     def timings(self) -> Timings:
         """Return the timings that ``--quick`` chooses."""

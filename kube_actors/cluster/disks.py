@@ -35,6 +35,8 @@ class StoreDisks:
         self._data_dir = data_dir
         self._given = given
         self.is_restored = bool(restored)
+        self.loop_s = 0.0
+        """How long a sync may block the event loop. An embedded cluster never blocks its host."""
         self._disks: dict[int, Disk] = dict(restored or {})
 
     def open(self, number: int) -> Disk:
@@ -44,7 +46,9 @@ class StoreDisks:
             return disk
         if number not in self._disks:
             self._disks[number] = (
-                MemoryDisk() if self._data_dir is None else store.FileDisk(self.directory(number))
+                MemoryDisk()
+                if self._data_dir is None
+                else store.FileDisk(self.directory(number), loop_s=self.loop_s)
             )
         return self._disks[number]
 

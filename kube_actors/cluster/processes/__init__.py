@@ -4,11 +4,12 @@ The actors are the same as in one process, connected over TCP with certificates 
 """
 
 from kube_actors.cluster.processes.join import parse_endpoint, parse_join
-from kube_actors.cluster.processes.master import MasterOptions, MasterProcess
+from kube_actors.cluster.processes.master import DISK_LOOP_S, MasterOptions, MasterProcess
 from kube_actors.cluster.processes.node import NodeOptions, NodeProcess
 from kube_actors.cluster.processes.pki_directory import PkiDirectory, PkiError
 
 __all__ = [
+    "DISK_LOOP_S",
     "MasterOptions",
     "MasterProcess",
     "NodeOptions",

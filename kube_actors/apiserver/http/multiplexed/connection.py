@@ -15,7 +15,7 @@ import anyio
 from anyio.abc import AnyByteStream, TaskGroup
 from h2.errors import ErrorCodes
 
-from kube_actors.actor.loop import loop_time
+from kube_actors.actor.loop import Slot, loop_time, running_library
 from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.asgi_types import AsgiApp
 from kube_actors.apiserver.http.connection import PEER_FAULTS, Closable, Endpoint
@@ -54,6 +54,7 @@ class _Connection:
         self._endpoint = endpoint
         self._streams: dict[int, Stream] = {}
         self._written = Signal()
+        self._spare: Slot | None = None
         self._writing = self._closing = self._ended = False
         self._life = anyio.CancelScope(deadline=loop_time() + limits.head_timeout_s)
 
@@ -71,6 +72,7 @@ class _Connection:
                         reason = ErrorCodes.PROTOCOL_ERROR
                     self._life.cancel()
             self._ended = True
+            self._hand_to_spare_task(None)
             self._written.notify()
             for stream in self._streams.values():
                 stream.gone = True
@@ -167,7 +169,8 @@ class _Connection:
                 stream = Stream(self, happening.stream, request_of(happening.headers))
                 self._streams[stream.number] = stream
                 self._mind_idleness()
-                requests.start_soon(self._serve, stream)
+                if not self._hand_to_spare_task(stream):
+                    requests.start_soon(self._work, [stream])
             case link.Arrived() if stream is not None and happening.data and not stream.started:
                 stream.request.chunks.append(happening.data)
                 stream.unread += happening.weight
@@ -179,6 +182,24 @@ class _Connection:
                 stream.gone = True
         if stream is not None:
             stream.changed.notify()
+
+    def _hand_to_spare_task(self, stream: Stream | None) -> bool:
+        """Give the waiting task a request, or None to end it; return False if no task waits."""
+        spare, self._spare = self._spare, None
+        if spare is None or spare.done():
+            return False
+        spare.set_result(stream)
+        return True
+
+    async def _work(self, first: list[Stream]) -> None:
+        """Serve a request. One task then stays for the next, because new tasks are costly."""
+        stream: Stream | None = first.pop()  # A task keeps its arguments alive.
+        while stream is not None:
+            await self._serve(stream)
+            stream = None
+            if self._spare is None and not self._ended:
+                self._spare = running_library().slot()
+                stream = await self._spare
 
     async def _serve(self, stream: Stream) -> None:
         request = stream.request
