@@ -5,6 +5,7 @@ and ``dryRun`` parameters, and which patch types it accepts.
 """
 
 import re
+from itertools import chain
 from typing import Any
 
 from kube_actors.api.data import parameter_description
@@ -162,6 +163,12 @@ def watches_of(kind: Kind) -> Document:
         operation["description"] = _WATCHED.format(kind=kind.kind)
         found[path.replace(f"/{kind.version}/", f"/{kind.version}/watch/", 1)] = {"get": operation}
     return _with_parameters(found)
+
+
+def query_parameters() -> list[Document]:
+    """Return every query parameter that an operation may have."""
+    names = chain(_WRITE, ("force",), _DELETE, _LIST, _LOG, *_CONNECT.values())
+    return [_parameter(name) for name in dict.fromkeys(names)]
 
 
 def _with_parameters(found: Document) -> Document:

@@ -39,7 +39,8 @@ _INFO_SCHEMA = {
     "required": _INFO_FIELDS.split(),
     "properties": {name: {"type": "string"} for name in _INFO_FIELDS.split()},
 }
-_HEAD: Document = {"swagger": "2.0", "info": {"title": TITLE, "version": VERSION}}
+_INLINE = ("dryRun", "fieldValidation")
+"""As in kube-openapi, these query parameters are not shared: kubectl looks for them in place."""
 _SCHEMAS_PER_PIECE = 20
 _SECURITY = (
     b'"securityDefinitions":{"BearerToken":{"type":"apiKey","name":"authorization","in":"header"}},'
@@ -55,7 +56,7 @@ def swagger(kinds: Kinds, others: tuple[bytes, ...] = ()) -> bytes:
     the local entry wins.
     """
     body = BytesIO()
-    body.write(orjson.dumps(_HEAD)[:-1])
+    body.write(orjson.dumps(_head())[:-1])
     for part, added in additions(kinds, others).items():
         body.write(b',"%b":{' % part.encode())
         for index, packed in enumerate(_builtin()[0][part]):
@@ -93,7 +94,7 @@ def builtin_pieces() -> Iterator[Document]:
     As one tree that takes tens of MB, which the process would not get back.
     """
     empty: Document = {"paths": {}, "definitions": {}}
-    yield _HEAD | empty
+    yield _head() | empty
     for part, pieces in _builtin()[0].items():
         for packed in pieces:
             yield empty | {part: orjson.loads(b"{%b}" % zlib.decompress(packed))}
@@ -116,6 +117,12 @@ def _builtin() -> tuple[dict[str, list[bytes]], frozenset[str]]:
         definitions.append(pack(batch))
     definitions.append(pack({_INFO: _INFO_SCHEMA}))
     return {"paths": paths, "definitions": definitions}, frozenset(names)
+
+
+def _head() -> Document:
+    """Return the part of the document before its paths, with the parameters that they share."""
+    shared = {each["name"]: _parameter(each) for each in openapi_paths.query_parameters()}
+    return {"swagger": "2.0", "info": {"title": TITLE, "version": VERSION}, "parameters": shared}
 
 
 def _discovery_pages() -> Document:
@@ -170,7 +177,10 @@ def _paths(kinds: Iterable[Kind]) -> Document:
 
 def _operation(operation: Document, produced: Iterable[str]) -> Document:
     found = {key: value for key, value in operation.items() if key != "requestBody"}
-    found["parameters"] = [_parameter(each) for each in operation["parameters"]]
+    found["parameters"] = [
+        _parameter(each) if each["name"] in _INLINE else {"$ref": f"#/parameters/{each['name']}"}
+        for each in operation["parameters"]
+    ]
     body = operation.get("requestBody")
     if body is not None:
         types = list(body["content"])

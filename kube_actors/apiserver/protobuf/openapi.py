@@ -28,7 +28,9 @@ _MESSAGES: dict[str, dict[int, tuple[str, list[Any]]]] = {
         2: ("info", _one("Info")),
         8: ("paths", _one("Paths")),
         9: ("definitions", _one("Schemas")),
+        10: ("parameters", _one("ParameterDefinitions")),
     },
+    "ParameterDefinitions": {1: ("by name", _by_name("Parameter"))},
     "Info": {1: ("title", _TEXT), 2: ("version", _TEXT)},
     "Paths": {2: ("path", _by_name("PathItem"))},
     "PathItem": {
@@ -49,7 +51,8 @@ _MESSAGES: dict[str, dict[int, tuple[str, list[Any]]]] = {
         9: ("responses", _one("Responses")),
         13: ("x-", _EXTENSIONS),
     },
-    "ParametersItem": {1: ("parameter", _one("Parameter"))},
+    "ParametersItem": {1: ("parameter", _one("Parameter")), 2: ("shared", _one("JsonReference"))},
+    "JsonReference": {1: ("$ref", _TEXT)},
     "Parameter": {1: ("body", _one("BodyParameter")), 2: ("other", _one("NonBodyParameter"))},
     "BodyParameter": {
         2: ("name", _TEXT),
@@ -124,7 +127,12 @@ def shaped(document: Tree) -> Tree:
         }
         for path, operations in document["paths"].items()
     }
-    return {**document, "paths": {"path": paths}, "definitions": _schemas(document["definitions"])}
+    shared = {name: _parameter(each) for name, each in document.get("parameters", {}).items()}
+    return document | {
+        "paths": {"path": paths},
+        "definitions": _schemas(document["definitions"]),
+        "parameters": {"by name": shared},
+    }
 
 
 def _operation(operation: Tree) -> Tree:
@@ -144,7 +152,10 @@ def _response(response: Tree) -> Tree:
 
 
 def _parameters(parameters: list[Tree]) -> list[Tree]:
-    return [{"parameter": _parameter(each)} for each in parameters]
+    return [
+        {"shared": each} if "$ref" in each else {"parameter": _parameter(each)}
+        for each in parameters
+    ]
 
 
 def _parameter(parameter: Tree) -> Tree:

@@ -38,8 +38,9 @@ def method_sources(group: str) -> dict[str, str]:
 
 @pytest.mark.system
 def test_every_operation_is_a_method_of_the_official_client() -> None:
-    count = 0
-    for path, operations in document()["paths"].items():
+    count, whole = 0, document()
+    shared = {f"#/parameters/{name}": each for name, each in whole["parameters"].items()}
+    for path, operations in whole["paths"].items():
         if path.startswith("/apis/metrics.k8s.io"):
             # With Kubernetes another server has it, which the client was not generated from.
             continue
@@ -56,9 +57,12 @@ def test_every_operation_is_a_method_of_the_official_client() -> None:
             assert f"method='{method.upper()}'" in source
             assert f"\n        {told['description']}\n" in method_sources(group)[name]
             asked = set(re.findall(r"_query_params.append\(\('(\w+)'", source))
-            mine = {each["name"] for each in told["parameters"] if each["in"] == "query"}
+            given = [
+                shared[each["$ref"]] if "$ref" in each else each for each in told["parameters"]
+            ]
+            mine = {each["name"] for each in given if each["in"] == "query"}
             assert asked - NOT_SERVED == mine, name
-            assert ("body" in {each["in"] for each in told["parameters"]}) == ("body," in source)
+            assert ("body" in {each["in"] for each in given}) == ("body," in source)
             count += 1
     assert count > 500
 
@@ -82,7 +86,18 @@ def test_every_definition_has_the_fields_of_the_official_clients_model() -> None
         if model is not None:
             # The client is a release ahead.
             assert set(definitions[kind.schema]["properties"]) <= set(model.attribute_map.values())
-    assert references(document()) <= {f"#/definitions/{name}" for name in definitions}
+    targets = {
+        f"#/{part}/{name}" for part in ("definitions", "parameters") for name in document()[part]
+    }
+    assert references(document()) <= targets
+
+
+def test_operations_share_their_parameters_except_those_that_kubectl_looks_for() -> None:
+    patch = document()["paths"]["/api/v1/namespaces/{name}"]["patch"]
+    assert [each.get("$ref") or each["name"] for each in patch["parameters"]] == [
+        *("#/parameters/pretty", "dryRun", "#/parameters/fieldManager", "fieldValidation"),
+        *("#/parameters/force", "body"),
+    ]
 
 
 def test_a_custom_kind_is_in_it_as_v2_can_say_it() -> None:
