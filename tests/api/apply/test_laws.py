@@ -3,7 +3,7 @@
 from functools import reduce
 from typing import Any
 
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from kube_actors.api import Object
@@ -81,6 +81,7 @@ wrongs = st.fixed_dictionaries(
 
 @settings(max_examples=examples(60))
 @given(specs | wrongs)
+@example({"parts": [{"id": 0}, {}]})
 def test_what_is_seen_at_a_glance_is_what_a_closer_look_finds(spec: dict[str, Any]) -> None:
     wanted = widget(**spec)
     found = plainly_stated(_SHAPE, wanted)
@@ -88,8 +89,9 @@ def test_what_is_seen_at_a_glance_is_what_a_closer_look_finds(spec: dict[str, An
         assert mistakes(_SHAPE, wanted) == ""
         assert found == fields_of(_SHAPE, wanted)
     else:
-        # Free fields and nulls are no mistakes, but rare.
-        assert mistakes(_SHAPE, wanted) or "free" in spec or None in spec.values()
+        # Free fields, nulls and empty elements, keyed by a default, are no mistakes, but rare.
+        rare = "free" in spec or None in spec.values() or {} in spec.get("parts", [])
+        assert mistakes(_SHAPE, wanted) or rare
 
 
 @law
