@@ -270,12 +270,23 @@ def _filters(thread: Thread) -> bytes:
 
 def _stop_running(threads: Iterable[Thread]) -> None:
     """Interrupt the running threads with ptrace, and wait up to a second for them to stop."""
-    running = [thread for thread in threads if thread.is_running()]
+    running = [thread for thread in threads if _is_runnable(thread)]
     for thread in running:
         ptrace.resume(ptrace.INTERRUPT, thread.number, 0)
     end_ns = time.monotonic_ns() + SECOND
-    while any(thread.is_running() for thread in running) and time.monotonic_ns() < end_ns:
+    while any(map(_is_runnable, running)) and time.monotonic_ns() < end_ns:
         time.sleep(0.00002)
+
+
+def _is_runnable(thread: Thread) -> bool:
+    """Check whether a thread is running, or about to.
+
+    ``Thread.is_running`` misses a thread whose wake-up is still on its way to another processor.
+    """
+    try:
+        return field(thread.status(), b"State") == b"R"
+    except OSError:  # The thread has ended.
+        return False
 
 
 def _was_reset(thread: Thread, program: _Program) -> bool:
