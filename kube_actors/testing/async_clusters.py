@@ -1,6 +1,5 @@
 """Lends an async test its cluster: the previous test's, after a reset, or else a new one."""
 
-import time
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any
@@ -24,7 +23,7 @@ async def lent(options: Mapping[str, Any], loop: SharedLoop) -> AsyncIterator[Cl
     after a fault, or if the test has left a task behind, which only the loop's end cancels.
     """
     idle, loop.idle = loop.idle, None
-    if idle and not 0 <= time.monotonic() - idle.since_s <= IDLE_MAX_S:
+    if idle and not 0 <= anyio.current_time() - idle.since_s <= IDLE_MAX_S:
         await idle.cluster.stop()
         idle = None
     cluster = idle.cluster if idle else await Cluster(**{**DEFAULTS, **options}).start()
@@ -42,7 +41,7 @@ async def lent(options: Mapping[str, Any], loop: SharedLoop) -> AsyncIterator[Cl
         if not faults and _count_detached_tasks() <= tasks:
             with suppress(NotRestored):
                 await baseline.restore(cluster)
-                loop.idle = IdleCluster(cluster, baseline, time.monotonic())
+                loop.idle = IdleCluster(cluster, baseline, anyio.current_time())
                 stopping.pop_all()
 
 
