@@ -1,11 +1,11 @@
-"""Everything that a user waits for, beside Kubernetes' own programs, with the worst ratio first.
+"""Compares kube_actors with Kubernetes on clients, commands, rollouts and envtest suites.
 
     python -m benchmarks.cluster.against_kubernetes [--only GROUP] [--binaries DIRECTORY]
         [--rounds N] [PACKAGE_DIRECTORY=TEST_BINARY …]
 
-The two sides take turns. A ratio is Kubernetes' cost divided by ours, so above 1 is better; it is
-the median of the rounds' ratios. The arguments are envtest suites, each built with ``go test -c``.
-Without any, the suite is that of this project's own small operator.
+The two systems take turns. A ratio is Kubernetes' cost divided by ours, so above 1 is better; it is
+the median of the rounds' ratios, and the worst comes first. The arguments are envtest suites, each
+built with ``go test -c``. The default is the suite of this project's own small operator.
 """
 
 import argparse
@@ -21,7 +21,10 @@ from benchmarks.harness.compared.suites import Suite, own_suite
 from benchmarks.harness.report import Row, median, publish
 
 type Measure = Callable[[Side, bool], Costs]
-"""Runs some work once on a side. With true, it does only enough to show that it works."""
+"""Runs one round of a benchmark on kube_actors or on Kubernetes.
+
+The second argument is ``smoke``: it shrinks the workload to a quick check that the benchmark runs.
+"""
 
 GROUPS: dict[str, Measure] = {
     "requests": requests.requests,
@@ -35,7 +38,7 @@ ALL = (*GROUPS, "suites", "fixtures")
 
 
 def ratios(rounds: Sequence[tuple[Costs, Costs]]) -> list[Row]:
-    """Return a row for each piece of work, from our costs and Kubernetes' in each round."""
+    """Return each workload's median ratio, from each round's (kube_actors, Kubernetes) costs."""
     rows = []
     for work, (_, unit) in rounds[0][0].items():
         pairs = [(ours[work][0], theirs[work][0]) for ours, theirs in rounds]
@@ -46,7 +49,7 @@ def ratios(rounds: Sequence[tuple[Costs, Costs]]) -> list[Row]:
 
 
 def further_async_test(rounds: int, smoke: bool) -> Row:
-    """Compare two fixtures of ours: Kubernetes has nothing that resets a cluster."""
+    """Compare the time per test of the fixture ``async_cluster`` with that of ``cluster``."""
     names, count = ("test_async", "test_blocking"), 2 if smoke else 100
     pairs = [[commands.further_test_s(name, count) for name in names] for _ in range(rounds)]
     async_ms, blocking_ms = (1000 * median(each) for each in zip(*pairs, strict=True))

@@ -107,7 +107,7 @@ class Watch[T]:
         return event
 
     def _next_received(self) -> Event[T] | None:
-        """Return the next event of the last batch, if there is one. This needs no event loop."""
+        """Return the next buffered watch event, or None. This needs no event loop."""
         if (event := next(self._events, None)) is None:
             return None
         if event.type == "ERROR":

@@ -1,4 +1,4 @@
-"""Lends an async test its cluster: the previous test's, after a reset, or else a new one."""
+"""The cluster behind the fixture ``async_cluster``: reset and reused if possible, else new."""
 
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
@@ -12,12 +12,12 @@ from kube_actors.testing.clusters import DEFAULTS, is_in_memory
 from kube_actors.testing.shared_loop import IdleCluster, SharedLoop
 
 IDLE_MAX_S = 1.0
-"""The loop does not run between tests. After a longer pause, Leases may have expired."""
+"""The longest pause between tests that share a cluster; after more, its Leases may have expired."""
 
 
 @asynccontextmanager
 async def lent(options: Mapping[str, Any], loop: SharedLoop) -> AsyncIterator[Cluster]:
-    """Lend a running cluster with these options. Raises InvalidConfig.
+    """Provide a running cluster with these options for one test. Raises InvalidConfig.
 
     Afterwards it is reset and left in ``loop``, if the next test can use it. It is stopped instead
     after a fault, or if the test has left a task behind, which only the loop's end cancels.

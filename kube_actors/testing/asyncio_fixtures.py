@@ -36,7 +36,7 @@ def register(config: pytest.Config, factory: Factory) -> None:
 
 
 def loop_scope(item: pytest.Item) -> str:
-    """Return the scope of an ``asyncio`` test's loop; "" for other tests, and before 0.24."""
+    """Return a test's pytest-asyncio loop scope; "" if unmarked, or before pytest-asyncio 0.24."""
     marker = item.get_closest_marker("asyncio")
     if marker is None or not _has_loop_scopes():
         return ""

@@ -12,7 +12,7 @@ DEFAULTS: Mapping[str, Any] = {"masters": 1, "nodes": 1, "runtime": "simulated"}
 
 
 def is_in_memory(options: Mapping[str, Any]) -> bool:
-    """Check that the store of a cluster with these options ends with the cluster."""
+    """Check whether these ``Cluster`` options keep the store in memory only."""
     return all(options.get(name) is None for name in ("data_dir", "disk", "engine"))
 
 

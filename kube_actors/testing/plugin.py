@@ -229,13 +229,13 @@ def pytest_runtest_protocol(
 def pytest_fixture_setup(
     fixturedef: "pytest.FixtureDef[Any]", request: pytest.FixtureRequest
 ) -> Generator[None, Any]:
-    """Run a test on the previous test's loop, if they share a cluster and the loop's settings."""
+    """Reuse the previous test's event loop, if both tests share ``async_cluster``."""
     yield from PluginState.of(request.config).shared_loop.set_up_fixture(fixturedef)
 
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_teardown(item: pytest.Item) -> Generator[None, Any]:
-    """Close the shared loop after the last test that needs it."""
+    """Close the event loop of a shared ``async_cluster`` after the last test that uses it."""
     yield
     PluginState.of(item.config).shared_loop.end_test()
 
@@ -329,7 +329,7 @@ async def _kube_actors_async(request: pytest.FixtureRequest) -> "AsyncIterator[C
 
 @pytest.fixture
 def async_cluster(request: pytest.FixtureRequest) -> Any:
-    """A running ``Cluster`` on the test's event loop, with no objects left by other tests."""
+    """A running ``Cluster`` for an async test: a new one, or the previous test's after a reset."""
     if is_virtual(request.node):
         pytest.fail(
             "fixtures run in real time: in a virtual_time test, write "

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from kube_actors.testing.baseline import Baseline
 
 _ASYNCIO_RUNNER = "_function_scoped_runner"
-"""pytest-asyncio's fixture of a test's own loop. Where a version lacks it, tests share nothing."""
+"""pytest-asyncio's private fixture for a per-test event loop. Without it, no cluster is reused."""
 
 
 class IdleCluster(NamedTuple):
@@ -30,7 +30,7 @@ class IdleCluster(NamedTuple):
 
 
 class SharedLoop:
-    """The loop that outlives the current test, if there is one, and the cluster waiting on it."""
+    """An event loop that stays open between pytest tests, and the idle cluster that runs on it."""
 
     def __init__(self) -> None:
         self.idle: IdleCluster | None = None
@@ -41,7 +41,7 @@ class SharedLoop:
         self._runner: object = None
 
     def begin_test(self, item: pytest.Item, following: pytest.Item | None) -> None:
-        """Find out whether the following test can share this test's cluster."""
+        """Record whether the next pytest item may reuse the ``async_cluster`` of ``item``."""
         self._is_wanted_next = following is not None and _can_share(item, following)
         self._asyncio_scope = loop_scope(item) if self._is_wanted_next or self.idle else ""
         if self._asyncio_scope == "class" and item.getparent(pytest.Class) is None:
@@ -61,7 +61,7 @@ class SharedLoop:
             self._hold(backend, partial(get_runner, *extract_backend_and_options(backend)))
 
     def set_up_fixture(self, fixture: "pytest.FixtureDef[Any]") -> Generator[None, Any]:
-        """Wrap a fixture's set-up, so that the test gets the open loop if the settings agree."""
+        """Wrap a fixture's set-up to reuse the open event loop, if its settings are equal."""
         with ExitStack() as stack:
             if fixture.argname == _ASYNCIO_RUNNER and self._asyncio_scope == "function":
                 shared = partial(self._hold_asyncio, contextmanager(fixture.func))
@@ -90,7 +90,7 @@ class SharedLoop:
     def _hold(
         self, settings: object, open_loop: Callable[[], AbstractContextManager[Any]]
     ) -> object:
-        """Return the runner of the open loop; open one first if none has these settings."""
+        """Return the runner of an event loop with these settings, reusing the open one if equal."""
         self._close_unless(settings)
         if self._runner is None:
             self._runner, self._settings = self._stack.enter_context(open_loop()), settings

@@ -52,7 +52,7 @@ def test_every_method_is_there_with_the_same_arguments(cluster: BlockingCluster)
         _ = cluster.no_such_thing
 
 
-def test_a_watch_takes_a_batch_in_one_call_and_loses_none_of_it(cluster, monkeypatch) -> None:
+def test_blocking_watch_needs_one_loop_call_per_batch_of_events(cluster, monkeypatch) -> None:
     names = [f"c{number}" for number in range(9)]
     for name in names:
         metadata = {"name": name, "labels": {"batch": "yes"}}

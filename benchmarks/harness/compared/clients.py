@@ -1,4 +1,4 @@
-"""Each client makes a list of operations on a running control plane, and returns their seconds."""
+"""One driver for each Kubernetes client: it performs API operations, and times each one."""
 
 import json
 import subprocess
@@ -25,7 +25,7 @@ _WATCHED = {"label_selector": "listed", "resource_version": "0"}
 
 
 def client_go(kubeconfig: Path, operations: Sequence[Operation]) -> list[float]:
-    """Use controller-runtime's client, which speaks HTTP/2, and protobuf for built-in kinds."""
+    """Time the operations in controller-runtime's client, which uses HTTP/2 and protobuf."""
     source = Path(__file__).with_name("client.go")
     done = subprocess.run(
         [find_program("go") or "go", "run", source, kubeconfig],
@@ -39,7 +39,7 @@ def client_go(kubeconfig: Path, operations: Sequence[Operation]) -> list[float]:
 
 
 def kubectl(kubeconfig: Path, operations: Sequence[Operation]) -> list[float]:
-    """Use one command for all objects of an operation, but one for each list or watch."""
+    """Time the operations in kubectl. One command writes or gets all objects of an operation."""
     with tempfile.TemporaryDirectory() as cache:
         command = [find_program("kubectl"), f"--kubeconfig={kubeconfig}", f"--cache-dir={cache}"]
         subprocess.run([*command, "api-resources"], stdout=subprocess.DEVNULL, check=True)
@@ -62,7 +62,7 @@ def _with_kubectl(command: list[str], operation: Operation) -> None:
 
 
 def official(kubeconfig: Path, operations: Sequence[Operation]) -> list[float]:
-    """Use the official Python client: its models for built-in kinds, and dictionaries otherwise."""
+    """Time the operations in the official Python client, with its models for built-in kinds."""
     with kubernetes.config.new_client_from_config(str(kubeconfig)) as client:
         return [seconds_of(partial(_with_official, client, each)) for each in operations]
 
@@ -103,7 +103,7 @@ def _with_official(client: kubernetes.client.ApiClient, operation: Operation) ->
 
 
 def asynchronous(kubeconfig: Path, operations: Sequence[Operation]) -> list[float]:
-    """Use the ``Client`` of ``connect``."""
+    """Time the operations in the async client that ``kube_actors.connect`` returns."""
 
     async def run() -> list[float]:
         seconds = []

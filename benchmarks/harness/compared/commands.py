@@ -1,4 +1,4 @@
-"""What a user waits for around each test: the command ``run``, and the pytest fixtures."""
+"""Benchmarks of the start-up time of ``kube-actors run`` and of the pytest fixtures."""
 
 import subprocess
 import sys
@@ -41,7 +41,7 @@ _RUN, _PYTEST = "run -- true", "pytest with one test, on the fixture cluster"
 
 
 def commands(side: Side, smoke: bool) -> Costs:
-    """Time each whole command. Kubernetes only has to get etcd and kube-apiserver ready."""
+    """Time ``run -- true`` and a one-test pytest run; for Kubernetes, the API server's start."""
     if isinstance(side, Ours):
         flags = ["--runtime", "simulated"] if smoke else []
         command = [*KUBE_ACTORS, "run", *flags, "--", "true"]

@@ -1,10 +1,10 @@
-"""What a piece of work has cost one side. Less is always better."""
+"""The time or memory that a benchmark's workloads took. Less is always better."""
 
 import time
 from collections.abc import Callable
 
 type Costs = dict[str, tuple[float, str]]
-"""The name of each piece of work, with an amount and its unit."""
+"""Maps the name of each workload to its measured amount and the unit, such as "ms"."""
 
 
 def seconds_of(work: Callable[[], object]) -> float:

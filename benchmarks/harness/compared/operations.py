@@ -1,4 +1,4 @@
-"""The operations that every client makes, as data, and the objects that they need."""
+"""The API requests that the client benchmark sends, and the objects that they need."""
 
 from typing import Any, Literal
 
@@ -18,7 +18,7 @@ RESOURCES = {
 
 @attrs.frozen
 class Operation:
-    """One verb, applied to each object in turn.
+    """A timed series of API requests: one request with ``verb`` for each of ``objects``.
 
     A list or a watch takes only the kind and the namespace of its object, and reads ``expected``
     items.
@@ -31,7 +31,7 @@ class Operation:
 
 
 def operations(namespace: str, share: float) -> list[Operation]:
-    """Return all operations. They write to ``namespace``, and ``share`` scales their lengths."""
+    """Return all operations; they write to ``namespace``. ``share`` scales the request counts."""
     made: list[Operation] = []
 
     def add(name: str, verb: Any, count: int, kind: str, fields: Object, **metadata: Any) -> None:
@@ -68,7 +68,7 @@ def listed_objects() -> list[Object]:
 
 
 def path_of(obj: Object) -> str:
-    """Return the path of an object's collection."""
+    """Return the URL path of the API collection to which an object belongs."""
     version, plural = RESOURCES[obj["kind"]]
     prefix = "apis" if "/" in version else "api"
     return f"/{prefix}/{version}/namespaces/{obj['metadata']['namespace']}/{plural}"

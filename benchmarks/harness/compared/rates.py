@@ -1,4 +1,4 @@
-"""The highest rates of small requests: over HTTPS, and to the store."""
+"""Throughput benchmarks with small requests, for the API server and for the store."""
 
 import asyncio
 
@@ -10,7 +10,7 @@ from benchmarks.harness.compared.servers import Ours, Side
 from benchmarks.store import against_peers
 
 SHAPES = ((1, 3), (16, 1), (16, 3))
-"""The connections, and the store's members."""
+"""The HTTPS benchmark's cases: the number of client connections, and of store members."""
 
 
 def https(side: Side, smoke: bool) -> Costs:

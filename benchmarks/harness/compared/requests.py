@@ -1,4 +1,4 @@
-"""The time of each operation through each client, one request after the other."""
+"""Latency benchmark: sequential API requests through each Kubernetes client."""
 
 import base64
 import subprocess
@@ -36,11 +36,11 @@ _REMOTE = {
     "async client": (clients.asynchronous, 0.5),
     "kubectl": (clients.kubectl, 0.2),
 }
-"""The clients of a kubeconfig, and the share of each operation's full length that they make."""
+"""The clients that connect over HTTPS, and the fraction of the requests that each one sends."""
 
 
 def requests(side: Side, smoke: bool) -> Costs:
-    """Time all clients on one member.
+    """Measure each client's request latency against an API server whose store has one member.
 
     The blocking client exists only in a ``BlockingCluster``, so on our side it has one of its own.
     For Kubernetes, it wraps the client of ``connect``.
@@ -65,7 +65,7 @@ def requests(side: Side, smoke: bool) -> Costs:
 
 
 def _time(admin: BlockingClient, name: str, perform: Perform, share: float) -> Costs:
-    """Make each operation once as a warm-up, and then time it."""
+    """Return one client's mean time per request for each operation, after a warm-up."""
     namespace = name.replace(" ", "-")
     for each in (namespace, f"{namespace}-warm-up"):
         admin.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": each}})
@@ -89,7 +89,7 @@ def _populate(admin: BlockingClient, webhook: Object) -> None:
 
 @contextmanager
 def _webhook() -> Iterator[Object]:
-    """Run the webhook in a process of its own, and give its configuration."""
+    """Run an admission webhook in a subprocess, and yield its ValidatingWebhookConfiguration."""
     with tempfile.TemporaryDirectory() as directory:
         write_server_keys(Path(directory))
         authority = base64.b64encode(Path(directory, "ca.pem").read_bytes()).decode()

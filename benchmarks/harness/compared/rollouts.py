@@ -55,7 +55,7 @@ def _create(http: httpx.Client, pods: int) -> str:
 
 
 def _roll_out(http: httpx.Client, pods: int, count: str) -> None:
-    """Create a Deployment; wait until its status' ``count`` has all pods, and all are bound."""
+    """Create a Deployment; wait until all pods are bound, and counted in ``status[count]``."""
     path = _create(http, pods)
     _wait(lambda: http.get(path).json()["status"].get(count) == pods, poll_s=0.1)
     _wait(lambda: not http.get(UNBOUND).json()["items"], poll_s=0.1)

@@ -34,7 +34,7 @@ _READY_S = 120
 
 @attrs.frozen
 class Running:
-    """A control plane that is ready."""
+    """A started control plane: the directory with its credentials, and its HTTPS port."""
 
     directory: Path
     port: int
@@ -77,7 +77,7 @@ class Ours:
 
 @attrs.frozen
 class Kubernetes:
-    """etcd and Kubernetes' programs, from ``binaries`` as far as that directory has them."""
+    """The real etcd and Kubernetes programs. Those in the directory ``binaries`` are preferred."""
 
     binaries: Path | None
 
@@ -114,9 +114,9 @@ class Kubernetes:
 
     @contextmanager
     def control_plane(self, nodes: int) -> Iterator[Running]:
-        """Start all four programs, without leader election and client rate limits.
+        """Start etcd, kube-apiserver, kube-controller-manager and kube-scheduler.
 
-        The nodes are only objects: no kubelet starts the pods.
+        Leader election and rate limits are off. The nodes have no kubelets, so no pod starts.
         """
         flags = """--kubeconfig=kubeconfig --leader-elect=false --secure-port=0
             --kube-api-qps=10000 --kube-api-burst=10000"""
@@ -136,7 +136,7 @@ type Side = Ours | Kubernetes
 
 
 def write_server_keys(directory: Path) -> None:
-    """Write a new authority, and the keys of a server and of an administrator that it signs."""
+    """Write a new CA, and a server and an administrator certificate that it has signed."""
     given = {"now_s": time.time(), "entropy": random.Random(1).randbytes}
     authority = create_authority("bench", **given)
     (directory / "ca.pem").write_bytes(authority.certificate_pem)

@@ -34,19 +34,19 @@ with contextlib.suppress(OSError):
     while True:
         os.wait()
 """
-"""The namespace's first process. The CPU time of a server that a suite leaves behind counts too."""
+"""PID 1 of a suite's namespace. It reaps leftover servers, so that their CPU time is counted."""
 
 
 @attrs.define
 class Suite:
-    """A test binary from ``go test -c``, and the directory of its package."""
+    """An envtest suite to benchmark: its Go package's directory, and its ``go test -c`` binary."""
 
     package: Path
     binary: Path
     _results: dict[str, list[dict[str, str]]] = attrs.field(factory=lambda: defaultdict(list))
 
     def __call__(self, side: Side, smoke: bool) -> Costs:
-        """Run the suite once. The n-th runs of both sides have the same seed."""
+        """Run the suite once. In each round, kube_actors and Kubernetes get one Ginkgo seed."""
         results = self._results[type(side).__name__]
         with tempfile.TemporaryDirectory() as name:
             report, flags = Path(name, "report.json"), ["-test.timeout=30m", "-test.v"]

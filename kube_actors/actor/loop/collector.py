@@ -26,8 +26,10 @@ _OBJECTS_PER_REQUEST = 300
 """Generous estimate of the number of live objects per in-flight request."""
 BLOCKS_MIN = 1_000_000
 """Allocated blocks (about two per object) below which a full collection is not worthwhile."""
-_SKIPS, _WORTHWHILE_OBJECTS = 7, 200
-"""This many young collections are skipped after one that has freed fewer objects than this."""
+_WORTHWHILE_OBJECTS = 200
+"""A young garbage collection that frees fewer objects than this was not worth its time."""
+_SKIPS = 7
+"""The number of young garbage collections to skip after one that was not worth its time."""
 
 
 @contextmanager

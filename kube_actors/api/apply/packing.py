@@ -95,7 +95,7 @@ def _compressed(tree: bytes) -> str:
 
 @cache
 def _primed() -> "zlib._Compress":
-    """Return a compressor to copy: loading the dictionary takes as long as compressing a set."""
+    """Return a zlib compressor with the dictionary loaded; copying it is faster than loading."""
     return zlib.compressobj(9, zlib.DEFLATED, -15, zdict=_typical())
 
 

@@ -166,7 +166,7 @@ def watches_of(kind: Kind) -> Document:
 
 
 def query_parameters() -> list[Document]:
-    """Return every query parameter that an operation may have."""
+    """Return the OpenAPI definition of every query parameter that the API accepts."""
     names = chain(_WRITE, ("force",), _DELETE, _LIST, _LOG, *_CONNECT.values())
     return [_parameter(name) for name in dict.fromkeys(names)]
 

@@ -40,7 +40,7 @@ _INFO_SCHEMA = {
     "properties": {name: {"type": "string"} for name in _INFO_FIELDS.split()},
 }
 _INLINE = ("dryRun", "fieldValidation")
-"""As in kube-openapi, these query parameters are not shared: kubectl looks for them in place."""
+"""Query parameters that are written inline, as in kube-openapi: kubectl follows no ``$ref``."""
 _SCHEMAS_PER_PIECE = 20
 _SECURITY = (
     b'"securityDefinitions":{"BearerToken":{"type":"apiKey","name":"authorization","in":"header"}},'
@@ -120,7 +120,7 @@ def _builtin() -> tuple[dict[str, list[bytes]], frozenset[str]]:
 
 
 def _head() -> Document:
-    """Return the part of the document before its paths, with the parameters that they share."""
+    """Return the OpenAPI v2 document's version, title and shared query parameters."""
     shared = {each["name"]: _parameter(each) for each in openapi_paths.query_parameters()}
     return {"swagger": "2.0", "info": {"title": TITLE, "version": VERSION}, "parameters": shared}
 

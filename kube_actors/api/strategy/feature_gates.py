@@ -105,7 +105,7 @@ _CONTAINER_LISTS: Final = ("initContainers", "containers", "ephemeralContainers"
 
 
 class _GateTree:
-    """A field of a schema, with its gate if it has one, and the fields below that lead to gates."""
+    """A node in the trie of feature-gated field paths; ``gate`` is "" if the field has none."""
 
     def __init__(self) -> None:
         self.gate = ""
@@ -121,7 +121,7 @@ def apply_feature_gates(
     """
     if kind.definition is not None:
         return new
-    used = set(_POD_EDITS)
+    used = set(_POD_EDITS)  # These edits drop no single field, so the trie cannot find them.
     _find_gates(new, _gate_tree(kind.schema), used)
     for gate, edits in _edits_by_gate(kind.schema).items():
         if gate in used and gate not in enabled:
@@ -205,7 +205,7 @@ def _gate_tree(schema_name: str) -> _GateTree:
 
 
 def _find_gates(value: Any, node: _GateTree, found: set[str]) -> None:
-    """Add the gates of the fields that ``value`` has to ``found``."""
+    """Collect in ``found`` the feature gates of all gated fields that are set in ``value``."""
     found.add(node.gate)
     if not (value and node.below):
         return

@@ -33,7 +33,7 @@ With more, a cached read would miss a write less often than under envtest, and h
 
 @frozen
 class ControlPlane:
-    """What a control plane starts with, as plain data that another process can receive.
+    """The settings of an envtest control plane, as plain data for a child process.
 
     ``arguments`` are those of ``kube-apiserver``, and ``directory`` is its working directory.
     ``snapshot`` has the objects of an earlier control plane.

@@ -163,7 +163,7 @@ class Envtest:
     async def _run(
         self, plane: ControlPlane, stop: anyio.Event, etcd_stopped: anyio.Event
     ) -> bytes | None:
-        """Run a control plane here, or in a child process while this one has another to serve."""
+        """Run a control plane in this process, or in a child if one already runs here."""
         if self._served_here and self._on_start is None and (os.process_cpu_count() or 1) > 1:
             return await run_in_child(plane, stop, etcd_stopped, self._note_use)
         self._served_here += 1

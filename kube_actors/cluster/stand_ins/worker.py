@@ -35,7 +35,7 @@ async def run_in_child(
     etcd_stopped: anyio.Event,
     on_start: Callable[[], object],
 ) -> bytes | None:
-    """Do what ``run_control_plane`` does, in a new process. Raises Refused, also if it dies."""
+    """Call ``run_control_plane`` in a child process. Raises Refused, also if the child dies."""
 
     async def forward(name: str, event: anyio.Event) -> None:
         await event.wait()
@@ -120,7 +120,7 @@ async def _serve_parent(parent: Connection[Any, Any]) -> None:
 
 
 def main(descriptor: str, level: str) -> None:
-    """Be the child: serve the parent at the file ``descriptor``, and log from ``level`` up."""
+    """The child's entry point. ``descriptor`` is its pipe to the parent, ``level`` for logging."""
     with Connection(int(descriptor)) as parent, short_collections():
         queue: Any = SimpleNamespace(put_nowait=parent.send)
         logging.getLogger(_LOGGER).addHandler(QueueHandler(queue))

@@ -214,10 +214,10 @@ class WriteAheadLog:
             raise DiskFailed(f"{self.directory}: {error}") from error
 
     def _zeros_after(self, frame: bytes) -> bytes:
-        """Return the zeros to write behind a small frame that reaches blocks never written before.
+        """Return zero padding that initializes the disk blocks after a small WAL frame, or b"".
 
-        A sync into a block that is only allocated must also commit the file system's journal. The
-        next small frames overwrite these zeros, and need no such commit.
+        The first sync into a preallocated block must also commit the file system's journal. The
+        padding pays that cost once for many blocks, which the next small frames overwrite.
         """
         end = self._offset + len(frame)
         if end <= self._written_until or len(frame) > SMALL_FRAME_BYTES:

@@ -55,7 +55,7 @@ def test_frozen_garbage_is_collected_when_the_heap_doubles(
 
 
 @pytest.mark.usefixtures("really_unfreezes")
-def test_young_collections_are_skipped_only_while_they_find_little() -> None:
+def test_young_gc_collections_are_skipped_only_after_one_that_freed_few_objects() -> None:
     def frees_cycles(count):
         references = [weakref.ref(Cycle()) for _ in range(count)]
         gc.collect(0)

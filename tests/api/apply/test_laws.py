@@ -82,7 +82,9 @@ wrongs = st.fixed_dictionaries(
 @settings(max_examples=examples(60))
 @given(specs | wrongs)
 @example({"parts": [{"id": 0}, {}]})
-def test_what_is_seen_at_a_glance_is_what_a_closer_look_finds(spec: dict[str, Any]) -> None:
+def test_fast_validation_of_an_apply_configuration_agrees_with_the_full_check(
+    spec: dict[str, Any],
+) -> None:
     wanted = widget(**spec)
     found = plainly_stated(_SHAPE, wanted)
     if found is not None:

@@ -92,7 +92,7 @@ def test_every_definition_has_the_fields_of_the_official_clients_model() -> None
     assert references(document()) <= targets
 
 
-def test_operations_share_their_parameters_except_those_that_kubectl_looks_for() -> None:
+def test_openapi_v2_query_parameters_are_refs_except_dry_run_and_field_validation() -> None:
     patch = document()["paths"]["/api/v1/namespaces/{name}"]["patch"]
     assert [each.get("$ref") or each["name"] for each in patch["parameters"]] == [
         *("#/parameters/pretty", "dryRun", "#/parameters/fieldManager", "fieldValidation"),

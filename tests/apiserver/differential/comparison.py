@@ -168,7 +168,7 @@ class Played(NamedTuple):
 
 
 async def prepare(client: httpx.AsyncClient) -> None:
-    """Prepare a server for the sequences: create the default ServiceAccount and custom kinds."""
+    """Create the default ServiceAccount and the CRDs that the differential tests need."""
     await client.delete("/apis/storage.k8s.io/v1/storageclasses/standard")  # Only ours has one.
     await furnish(client)
     await define_shapes(client)

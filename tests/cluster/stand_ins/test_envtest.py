@@ -287,7 +287,7 @@ def two_cores(monkeypatch):
 
 @pytest.mark.system
 @pytest.mark.both_loops
-async def test_a_parallel_control_plane_has_its_own_process_and_works_alike(
+async def test_a_second_control_plane_runs_in_a_child_process_and_follows_its_etcd(
     tmp_path, two_cores, capfd
 ):
     async with stand_ins(tmp_path) as served, served.environment("first").running():
@@ -313,7 +313,7 @@ async def until_write_fails(client, body):
 
 
 @pytest.mark.system
-async def test_a_parallel_control_plane_that_cannot_listen_or_dies_says_so(tmp_path, two_cores):
+async def test_a_child_control_plane_reports_a_taken_port_and_its_own_death(tmp_path, two_cores):
     async with stand_ins(tmp_path) as served:
         first, second = served.environment("first"), served.environment("second")
         async with first.apiserver():

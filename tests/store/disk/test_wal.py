@@ -436,7 +436,7 @@ def test_loss_of_the_segment_with_the_last_snapshots_entry_is_detected(tmp_path:
         read_back(tmp_path)
 
 
-def test_zeros_are_written_ahead_of_small_frames_once_and_never_past_the_segment(
+def test_wal_zero_padding_is_written_once_and_never_grows_the_segment(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sizes, write_at = [], wal.write_at

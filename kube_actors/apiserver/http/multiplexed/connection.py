@@ -111,7 +111,7 @@ class _Connection:
                 await self._written.wait()
 
     def flush(self) -> bool:
-        """Write the link's output without waiting; return False if the writer's task must do so."""
+        """Send pending HTTP/2 frames without blocking; return False if the writer task has to."""
         if self._bare is not None and not (self._writing or self._ended or self.link.is_backed_up):
             data = self.link.data_to_send()
             try:
@@ -184,7 +184,7 @@ class _Connection:
             stream.changed.notify()
 
     def _hand_to_spare_task(self, stream: Stream | None) -> bool:
-        """Give the waiting task a request, or None to end it; return False if no task waits."""
+        """Pass a request to the idle handler task, or None to end it; False if none is idle."""
         spare, self._spare = self._spare, None
         if spare is None or spare.done():
             return False
@@ -192,7 +192,7 @@ class _Connection:
         return True
 
     async def _work(self, first: list[Stream]) -> None:
-        """Serve a request. One task then stays for the next, because new tasks are costly."""
+        """Serve HTTP/2 requests. One idle task is kept for reuse, as starting a task is slow."""
         stream: Stream | None = first.pop()  # A task keeps its arguments alive.
         while stream is not None:
             await self._serve(stream)

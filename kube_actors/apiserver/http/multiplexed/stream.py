@@ -24,7 +24,7 @@ class Shared(Protocol):
     limits: Limits
 
     def flush(self) -> bool:
-        """Begin to write the link's output, and return whether all of it is written already."""
+        """Start sending the pending HTTP/2 frames, and return whether all are sent already."""
 
     @property
     def is_crowded(self) -> bool:
