@@ -229,25 +229,6 @@ class EtcdClient:
             await channel.close()
 
 
-async def run_load(calls: Sequence[Any], clients: int, operations: int) -> Load:
-    """Let ``clients`` share ``operations`` calls; each waits for its answer before the next.
-
-    ``calls`` are async functions of the operation's number, one per client or one for all.
-    """
-    latencies: list[float] = []
-    left = iter(range(operations))
-
-    async def client(call: Any) -> None:
-        for number in left:
-            began = time.perf_counter()
-            await call(number)
-            latencies.append(time.perf_counter() - began)
-
-    began = time.perf_counter()
-    await asyncio.gather(*(client(calls[n % len(calls)]) for n in range(clients)))
-    return Load.of(latencies, time.perf_counter() - began)
-
-
 class PySyncObjProcesses(AbstractContextManager["PySyncObjProcesses"]):
     """Three replicated dictionaries with a journal on disk; it does not sync the journal."""
 

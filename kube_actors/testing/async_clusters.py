@@ -23,7 +23,7 @@ async def lent(options: Mapping[str, Any], loop: SharedLoop) -> AsyncIterator[Cl
     after a fault, or if the test has left a task behind, which only the loop's end cancels.
     """
     idle, loop.idle = loop.idle, None
-    if idle and not 0 <= anyio.current_time() - idle.since_s <= IDLE_MAX_S:
+    if idle and anyio.current_time() - idle.since_s > IDLE_MAX_S:
         await idle.cluster.stop()
         idle = None
     cluster = idle.cluster if idle else await Cluster(**{**DEFAULTS, **options}).start()

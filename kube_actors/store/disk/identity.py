@@ -161,6 +161,7 @@ class IdentityFile:
 
     def keep(self, identity: Identity) -> None:
         """Replace the file atomically: write a temporary file, sync, rename, sync the directory."""
+        # Not through the converter, which would import cattrs at every start.
         write_private(self._path, json.dumps(asdict(identity)).encode() + b"\n")
         sync_directory(self._directory)
 

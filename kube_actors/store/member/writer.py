@@ -130,12 +130,16 @@ class Writer:
         if ready.hard_state is not None:
             self._hard_state = ready.hard_state
         may_save_inline = ready.must_sync and not (self.busy or apply_later)
-        # A leader's clients wait for the applying. The leader waits for a follower's save.
-        saves_first = may_save_inline and not replica.raft.is_leader
-        is_saved = saves_first and self._try_save_inline(ready)
+        # A follower saves first, because the leader waits for its acknowledgement. A leader applies
+        # first, because its clients wait for their responses.
+        is_leader, is_saved = replica.raft.is_leader, False
+        if may_save_inline and not is_leader:
+            is_saved = self._try_save_inline(ready)
         if ready.committed_entries and not apply_later:
             self._applier.apply(ready.committed_entries)
-        if is_saved or (may_save_inline and not saves_first and self._try_save_inline(ready)):
+        if may_save_inline and is_leader:
+            is_saved = self._try_save_inline(ready)
+        if is_saved:
             replica.raft.advance(ready)
         elif ready.must_sync or self.busy or apply_later:
             if not self.busy:
