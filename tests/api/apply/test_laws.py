@@ -82,6 +82,7 @@ wrongs = st.fixed_dictionaries(
 @settings(max_examples=examples(60))
 @given(specs | wrongs)
 @example({"parts": [{"id": 0}, {}]})
+@example({"parts": [{"id": 0}, {"id": 0}]})
 def test_fast_validation_of_an_apply_configuration_agrees_with_the_full_check(
     spec: dict[str, Any],
 ) -> None:
