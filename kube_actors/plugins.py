@@ -10,6 +10,7 @@ from kube_actors.api.resource_classes import ObjectMeta, OwnerReference
 from kube_actors.apiserver import AdmissionContext, Mutating, Validating
 from kube_actors.controllers import (
     Context,
+    ControllerHealth,
     CustomController,
     Result,
     crd_of,
@@ -24,6 +25,7 @@ __all__ = [
     "AdmissionContext",
     "Container",
     "Context",
+    "ControllerHealth",
     "CustomController",
     "HttpClient",
     "Mutating",

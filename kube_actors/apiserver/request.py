@@ -46,6 +46,8 @@ class User:
     # Excluded from equality: no rule uses it, and it contains the token's ID, which would turn
     # per-user caches into per-token caches.
     extra: Extra = attrs.field(default=(), eq=False)
+    grants: tuple[tuple[str, str], ...] = ()
+    """The ``grants`` of an ``ApiRequest``. No HTTP client can have any."""
 
     @property
     def node(self) -> str | None:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from kube_actors.client.election import ElectionTimes, LazyLeases, LeaderElector, Renewal
     from kube_actors.client.errors import NoResponse
     from kube_actors.client.event_recorder import EventRecorder
+    from kube_actors.client.failure_log import FailureLog, is_denial, with_missing_rule
     from kube_actors.client.informer import CacheEntry, Informer
     from kube_actors.client.jobs import JobResult
     from kube_actors.client.messages import (
@@ -86,6 +87,7 @@ else:
             ],
             "kube_actors.client.errors": ["NoResponse"],
             "kube_actors.client.event_recorder": ["EventRecorder"],
+            "kube_actors.client.failure_log": ["FailureLog", "is_denial", "with_missing_rule"],
             "kube_actors.client.informer": ["CacheEntry", "Informer"],
             "kube_actors.client.jobs": ["JobResult"],
             "kube_actors.client.messages": [

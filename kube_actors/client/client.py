@@ -10,6 +10,7 @@ from kube_actors.actor import Actor, Address, Metrics
 from kube_actors.api import BUILTIN, Kind, Kinds, Object
 from kube_actors.api.resource_classes import from_object
 from kube_actors.client.apply import Manifest, apply_all
+from kube_actors.client.failure_log import FailureLog
 from kube_actors.client.jobs import Jobs
 from kube_actors.client.paths import object_path
 from kube_actors.client.servers import ServerList
@@ -88,11 +89,12 @@ class Client(Verbs, Jobs):
         return self._over(self.transport.acting_as(user, groups))
 
     def logging_warnings(self) -> Self:
-        """Log the server's warnings from now on, each once, and return this client.
+        """Log the server's warnings and the lasting failures of loops, and return this client.
 
         The clients that a cluster hands to its user do so already.
         """
         self.transport.warnings = WarningLog()
+        self.transport.failures = FailureLog()
         return self
 
     def _over(self, transport: FailoverTransport) -> "Client":

@@ -15,6 +15,7 @@ from kube_actors._base.frozen import define, frozen
 from kube_actors.actor import ActorError, Clock
 from kube_actors.api import Object, StatusError
 from kube_actors.client.client import Client
+from kube_actors.client.failure_log import is_denial
 
 QUEUE_MAX = 1000
 REMEMBERED_MAX = 4096
@@ -28,6 +29,7 @@ LINGER_S = 0.05
 """Delay before writing, so that an event does not slow down the work it reports on."""
 _TRIES_MAX = 5
 _RETRY_S = 1.0
+_TASK = "record Events"
 _NAME_MAX, _MESSAGE_MAX = 253 - 17, 1024
 _NAMES = ("apiVersion", "kind", "namespace", "name", "uid")
 
@@ -93,6 +95,17 @@ class _ExpiringCache[Value]:
         entries.move_to_end(key)
         while len(entries) > REMEMBERED_MAX or next(iter(entries.values()))[1] < now_s:
             entries.popitem(last=False)
+
+
+def _is_final(error: Exception) -> bool:
+    """Check whether a retry is pointless, as after a 403."""
+    return isinstance(error, StatusError) and error.code < 500 and error.code != 429
+
+
+def _is_namespace_gone(error: Exception) -> bool:
+    return isinstance(error, StatusError) and (
+        error.code == 404 or any(cause.type == "NamespaceTerminating" for cause in error.causes)
+    )
 
 
 class EventRecorder:
@@ -168,18 +181,27 @@ class EventRecorder:
             await anyio.sleep(LINGER_S)
 
     async def _write(self, queued: _QueuedEvent) -> None:
-        for _ in range(_TRIES_MAX):
+        failures = self._client.transport.failures
+        for tries_left in reversed(range(_TRIES_MAX)):
             try:
                 await self._write_once(queued)
+            except (ActorError, StatusError) as error:
+                if not tries_left or _is_final(error):
+                    self._drop(error)
+                    return
+                await anyio.sleep(_RETRY_S * (1 + self._client.actor.random.random()))
+            else:
+                if failures:
+                    failures.clear(_TASK)
                 return
-            except ActorError:
-                await anyio.sleep(_RETRY_S * (1 + self._client.actor.random.random()))
-            except StatusError as error:
-                if error.code < 500 and error.code != 429:
-                    # Forbidden, or the namespace is terminating: a retry is pointless.
-                    break
-                await anyio.sleep(_RETRY_S * (1 + self._client.actor.random.random()))
+
+    def _drop(self, error: Exception) -> None:
         self.dropped += 1
+        transport = self._client.transport
+        if transport.failures and is_denial(str(error)):
+            transport.failures.failed(_TASK, str(error), self._clock.monotonic())
+        elif transport.warnings and not _is_namespace_gone(error):
+            transport.warnings.say(f"{self._component} has dropped an Event", str(error))
 
     async def _write_once(self, queued: _QueuedEvent) -> None:
         known = self._known.get(queued.key)

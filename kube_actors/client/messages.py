@@ -20,7 +20,8 @@ class ApiRequest:
     ``path`` has no query, e.g. ``/apis/apps/v1/namespaces/a/deployments/web``. ``content_type``
     describes ``body`` (JSON, YAML or a patch type). ``user`` and ``groups`` identify the caller;
     the server trusts the channel they arrive on. ``headers`` are for the backend of a proxy
-    request.
+    request. ``grants`` are RBAC rules that the user has besides those of its stored bindings: pairs
+    of a namespace ("" for the whole cluster) and a PolicyRule as JSON.
     """
 
     method: str
@@ -32,6 +33,7 @@ class ApiRequest:
     groups: tuple[str, ...] = ()
     accept: str = "application/json"
     headers: tuple[tuple[str, str], ...] = ()
+    grants: tuple[tuple[str, str], ...] = ()
 
 
 @message("api.response")

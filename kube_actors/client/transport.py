@@ -26,6 +26,7 @@ from kube_actors.actor import (
 from kube_actors.api import StatusError, from_status
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.errors import api_error
+from kube_actors.client.failure_log import FailureLog, is_denial, with_missing_rule
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.servers import GONE_S, SILENT_S, ServerSelector
 from kube_actors.client.warning_log import WarningLog
@@ -77,6 +78,10 @@ class FailoverTransport:
         self.warnings: WarningLog | None = None
         self.has_fixed_user = False
         """True if credentials decide the user, whatever the requests name."""
+        self.failures: FailureLog | None = None
+        """Where informers, elections and event recorders report what they keep retrying."""
+        self.grants: tuple[tuple[str, str], ...] = ()
+        """Sent with each request; see ``ApiRequest``."""
         self._servers = ServerSelector(apiservers, actor.address if actor else "")
 
     @property
@@ -117,6 +122,7 @@ class FailoverTransport:
             metrics=self._metrics,
         )
         transport.warnings, transport.has_fixed_user = self.warnings, self.has_fixed_user
+        transport.failures, transport.grants = self.failures, self.grants
         return transport
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "FailoverTransport":
@@ -127,7 +133,7 @@ class FailoverTransport:
                 "connect with a kubeconfig for that user"
             )
         transport = copy.copy(self)
-        transport.user, transport.groups = user, tuple(groups)
+        transport.user, transport.groups, transport.grants = user, tuple(groups), ()
         return transport
 
     def signed(self, request: ApiRequest) -> ApiRequest:
@@ -144,6 +150,7 @@ class FailoverTransport:
             self.groups,
             request.accept,
             request.headers,
+            grants=self.grants,
         )
 
     async def request(self, request: ApiRequest) -> ApiResponse:
@@ -199,9 +206,16 @@ class FailoverTransport:
         self._count(apiserver, request, str(response.status))
         if response.warnings and self.warnings:
             self.warnings.add(request, response.warnings)
+        if response.status == 403 and self.grants:
+            self._log_denial(status_of(response).message)
         if _asks_elsewhere(response):
             self.avoid(apiserver)
         return response
+
+    def _log_denial(self, message: str) -> None:
+        """Log what a controller's role denies, even if the controller catches the error."""
+        if self.warnings and is_denial(message):
+            self.warnings.say("a request was denied", with_missing_rule(message))
 
     def _count(self, apiserver: Address, request: ApiRequest, code: str) -> None:
         if self._metrics is not None:

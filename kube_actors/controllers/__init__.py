@@ -17,6 +17,7 @@ from kube_actors.controllers.config import (
 )
 from kube_actors.controllers.custom import (
     Context,
+    ControllerHealth,
     CustomController,
     Result,
     crd_of,
@@ -30,6 +31,7 @@ from kube_actors.controllers.switches import LOAD_BALANCER
 __all__ = [
     "Context",
     "Controller",
+    "ControllerHealth",
     "CustomController",
     "Result",
     "crd_of",

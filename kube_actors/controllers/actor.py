@@ -77,8 +77,6 @@ async def _run_one(
     actor: Actor,
 ) -> None:
     if isinstance(controller, CustomController):
-        user = f"system:controller:{controller.name}"
-        client = Client(actor, config.apiservers, user=user, metrics=metrics)
-        await controller.serve(client.logging_warnings(), metrics)
+        await controller.serve(Client(actor, config.apiservers, metrics=metrics), metrics)
     else:
         await run_controller(actor, controller, config, metrics)

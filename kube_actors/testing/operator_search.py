@@ -7,6 +7,7 @@ from typing import Any
 
 from attrs import frozen
 
+from kube_actors.controllers import CustomController
 from kube_actors.host import has_subordinate_ids
 from kube_actors.operators import (
     Command,
@@ -23,6 +24,23 @@ from kube_actors.operators.report import WITH_USER_IDS
 
 _SEARCH_OPTIONS = ("budget", "findings_max", "jobs", "inject", "accepted", "cache")
 _SCENARIO_OPTIONS = ("scenarios", "with_faults", "time_s")
+
+
+def _as_program(controller: CustomController) -> Program:
+    """Wrap a controller in the ``main`` function that it has in production."""
+    from kube_actors.client.remote import connect  # It needs an extra.
+
+    async def main() -> None:
+        async with connect() as client:
+            # There is one replica, which would only wait for its own Lease after each kill.
+            await controller.run(client, election=False)
+
+    main.__name__ = controller.name  # The report's title.
+    return Program(main)
+
+
+def _sources(setup: Any) -> list[Any]:
+    return list(setup) if isinstance(setup, list | tuple) else [setup]
 
 
 @frozen
@@ -54,7 +72,8 @@ class OperatorSearch:
         """Search for an operator's bugs by injecting faults.
 
         Args:
-            operator: A command line, a ``Command``, a ``Program`` or an ``OperatorImage``.
+            operator: A command line, a ``Command``, a ``Program``, an ``OperatorImage``, or a
+                ``CustomController``, which is installed from its ``manifests``.
             seeds: The seeds to run, or how many.
             explore: Also try every fault at every injection point.
             **options: Arguments of ``OperatorTest`` and of ``search``; with an ``example``, of
@@ -69,6 +88,10 @@ class OperatorSearch:
         """
         __tracebackhide__ = True
         limits = {name: options.pop(name) for name in _SEARCH_OPTIONS if name in options}
+        if isinstance(operator, CustomController):
+            options["setup"] = [operator.manifests(), *_sources(options.get("setup", ()))]
+            options.setdefault("account", f"default/{operator.name}")
+            operator = _as_program(operator)
         who = operator if isinstance(operator, Command | Program) else Command(operator)
         if self.place or self.seeds is not None:
             seeds, explore = self.seeds or (), False

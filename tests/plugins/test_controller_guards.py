@@ -140,7 +140,7 @@ def test_a_blocking_function_runs_on_virtual_time(backend):
 )
 async def test_a_rejected_write_is_logged_once(caplog, resource, operation, reason):
     def reject(obj, request):
-        return "not by you" if request.user == "system:controller:shelves" else None
+        return "not by you" if request.user == "system:serviceaccount:default:shelves" else None
 
     def create_then_prune(obj, context):
         children = [] if context.owned("configmaps") else [config_map("a")]

@@ -150,4 +150,4 @@ def _common(wanted: tuple[str, ...], given: str | list[str] | tuple[str, ...]) -
 def _authenticated(user: User) -> User:
     if AUTHENTICATED in user.groups or user.name == ANONYMOUS.name:
         return user
-    return User(user.name, (*user.groups, AUTHENTICATED), user.uid, user.extra)
+    return User(user.name, (*user.groups, AUTHENTICATED), user.uid, user.extra, user.grants)

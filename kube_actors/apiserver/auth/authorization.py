@@ -7,6 +7,7 @@ Rules are collected per user from the watch cache, and cached until a role or bi
 from collections.abc import Callable, Iterable
 
 import attrs
+import orjson
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api import Object, errors, remembered
@@ -161,8 +162,8 @@ class Authorizer:
     def _gather(self, user: User) -> _Bound:
         keys = {("User", user.name), *(("Group", group) for group in user.groups)}
         entries = dict(item for key in keys for item in self._bindings.get(key, {}).items())
-        rules: list[Rule] = []
-        reasons: list[str] = []
+        rules = [_compile(orjson.loads(rule), namespace) for namespace, rule in user.grants]
+        reasons = ["RBAC: allowed by the controller's own role"] * len(rules)
         absent = []
         for _, entry in sorted(entries.items()):
             binding, namespace = entry.decode(), entry.namespace

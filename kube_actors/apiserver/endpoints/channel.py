@@ -237,6 +237,8 @@ async def _whole(answer: StreamResponse) -> ApiServerResponse:
 
 def _is_of_node(message: ApiRequest, node: str) -> bool:
     """Check whether a node's process may make a request as the user that it names."""
+    if message.grants:
+        return False
     if message.user == f"{NODE_USER_PREFIX}{node}":
         return set(message.groups) <= NODE_GROUPS
     return message.user in ("", PROXY_USER) and set(message.groups) <= {AUTHENTICATED}
@@ -252,7 +254,7 @@ def to_request(message: ApiRequest, source: str = "") -> Request:
         method=message.method,
         path=message.path,
         query=Query(message.query),
-        credentials=_vouched(message.user, message.groups),
+        credentials=_vouched(message.user, message.groups, message.grants),
         content_type=message.content_type,
         accept=message.accept,
         body=message.body,
@@ -262,8 +264,10 @@ def to_request(message: ApiRequest, source: str = "") -> Request:
 
 
 @lru_cache(maxsize=256)
-def _vouched(user: str, groups: tuple[str, ...]) -> Credentials:
-    return Credentials(User(user, groups) if user else ANONYMOUS)
+def _vouched(
+    user: str, groups: tuple[str, ...], grants: tuple[tuple[str, str], ...]
+) -> Credentials:
+    return Credentials(User(user, groups, grants=grants) if user else ANONYMOUS)
 
 
 def _count_down(counts: Counter[str], node: str) -> None:

@@ -77,6 +77,8 @@ class LeaderElector:
         self._namespace = lease_namespace
         self._name = lease_name
         self._clock = clock
+        self._failures = client.transport.failures
+        self._task = f"elect a leader with the Lease {lease_namespace}/{lease_name}"
         self._lazy = lazy
         self._lease: Object | None = None
         self._observed = Observation()
@@ -97,10 +99,14 @@ class LeaderElector:
 
         If leadership is lost, ``lead`` is cancelled, and called again after the next acquisition.
         """
-        while True:
-            started_s = await self._acquire()
-            if await self._term(lead, started_s):
-                return
+        try:
+            while True:
+                started_s = await self._acquire()
+                if await self._term(lead, started_s):
+                    return
+        finally:
+            if self._failures:
+                self._failures.clear(self._task)
 
     async def _acquire(self) -> float:
         while True:
@@ -149,16 +155,25 @@ class LeaderElector:
         if self._lazy and self._lease and self._needs_no_request(self._lazy, self._lease):
             return self._leading
         try:
-            if self._leading and self._lease is not None:
-                # The Lease is almost certainly unchanged: skip the read.
-                try:
-                    return await self._write(self._lease)
-                except StatusError as error:
-                    if error.code != 409:
-                        raise
-            return await self._look_and_take()
-        except StatusError, ActorError:
+            is_held = await self._acquire_or_renew()
+        except (StatusError, ActorError) as error:
+            # A 409 only means that another candidate was faster.
+            if self._failures and not (isinstance(error, StatusError) and error.code == 409):
+                self._failures.failed(self._task, str(error), self._clock.monotonic())
             return False
+        if self._failures:
+            self._failures.clear(self._task)
+        return is_held
+
+    async def _acquire_or_renew(self) -> bool:
+        if self._leading and self._lease is not None:
+            # The Lease is almost certainly unchanged: skip the read.
+            try:
+                return await self._write(self._lease)
+            except StatusError as error:
+                if error.code != 409:
+                    raise
+        return await self._look_and_take()
 
     def _needs_no_request(self, lazy: LazyLeases, lease: Object) -> bool:
         """Renew the Lease, or see that its holder has, in memory."""

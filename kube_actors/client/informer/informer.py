@@ -17,7 +17,7 @@ import orjson
 
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import ActorError, Blob, WaitQueue
-from kube_actors.actor.loop import Timers, TimeSlice
+from kube_actors.actor.loop import Timer, Timers, TimeSlice
 from kube_actors.api import Kind, Object, StatusError, from_status
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.client import Client
@@ -138,6 +138,8 @@ class Informer[T]:
         self._on_synced: Callable[[], None] | None = None
         self._revision = 0
         self._unseen: dict[Key, None] | None = None
+        self._recovery: Timer | None = None
+        self._is_failing = False
         self._relists = self._watches = self._failures = 0
 
     @property
@@ -215,6 +217,12 @@ class Informer[T]:
         self._on_synced = synced
         actor = self._client.actor
         backoff = Backoff(lambda: actor.random)
+        try:
+            await self._watch_forever(backoff, parking)
+        finally:
+            self._recovered()
+
+    async def _watch_forever(self, backoff: Backoff, parking: WaitQueue | None) -> None:
         while True:
             failed_at = self._client.transport.apiserver
             try:
@@ -222,6 +230,7 @@ class Informer[T]:
                 continue
             except (StatusError, ActorError) as error:
                 self._failures += 1
+                self._failed(str(error))
                 if isinstance(error, StatusError) and await self._needs_relist(error):
                     self._revision = 0
                 # Another server is tried at once; when the first comes round again it is time
@@ -232,6 +241,34 @@ class Informer[T]:
                 moved = self._client.transport.apiserver != failed_at
             if not moved or self._failures % len(self._client.transport.apiservers) == 0:
                 await anyio.sleep(delay_s)
+
+    @property
+    def _task(self) -> str:
+        name = self._kind.group_resource if isinstance(self._kind, Kind) else self._kind
+        place = self._namespace and f"in the namespace {self._namespace}"
+        words = ("list and watch", name, place, self._label_selector, self._field_selector)
+        return " ".join(filter(None, words))
+
+    def _failed(self, message: str) -> None:
+        """Record a failed watch, if the client reports failures."""
+        if (failures := self._client.transport.failures) is None:
+            return
+        self._is_failing = True
+        self._cancel_recovery()
+        if failures.failed(self._task, message, self._client.actor.clock.monotonic()):
+            # A resumed watch may have nothing to send, while a list shows at once that it works.
+            self._revision = 0
+
+    def _recovered(self) -> None:
+        self._cancel_recovery()
+        if self._is_failing and (failures := self._client.transport.failures):
+            failures.clear(self._task)
+        self._is_failing = False
+
+    def _cancel_recovery(self) -> None:
+        if self._recovery is not None:
+            self._recovery.cancel()
+            self._recovery = None
 
     async def _needs_relist(self, error: StatusError) -> bool:
         if any(cause.type == "ResourceVersionTooLarge" for cause in error.causes):
@@ -274,14 +311,21 @@ class Informer[T]:
                         self._accept_all(await watch.next_batch(), used)
                     except StopAsyncIteration:
                         if empty and timers.now() - began_s < _SHORT_WATCH_S:
+                            self._failed("the server ends each watch at once")
                             await anyio.sleep(backoff.next_s())
-                        else:
-                            await self._ended(taking_stock)
+                        elif self._unseen is not None:
+                            self._failed("the watch ends before the list is complete")
+                            await anyio.sleep(0.05)
                         return
                     patience.heard_s, empty = timers.now(), False
                     if self._unseen is None:
                         backoff.reset()
+                        if self._is_failing and self._recovery is None:
+                            # Not at once: the list may be allowed, and the watch after it denied.
+                            self._recovery = timers.after(_SHORT_WATCH_S, self._recovered)
                     await used.yield_if_used()
+        if self._unseen is not None:
+            self._failed(f"the server has sent nothing for {_IDLE_MAX_S:g} s")
 
     def _spread(self, kind: Kind) -> float:
         """Return jitter in [0, 1) for watch timeouts: a hash, since an RNG costs too much
@@ -289,11 +333,6 @@ class Informer[T]:
         """
         name = f"{self._client.actor.address}/{kind.plural}/{self._watches}"
         return crc32(name.encode()) / 2**32
-
-    async def _ended(self, taking_stock: bool) -> None:
-        if taking_stock and self._unseen is not None:
-            # Ended before everything had come: the server lost its store or us.
-            await anyio.sleep(0.05)
 
     def _accept_all(self, batch: WatchBatch, used: TimeSlice) -> None:
         with used:

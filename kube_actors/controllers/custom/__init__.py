@@ -8,10 +8,12 @@ backoff. ``custom_resource`` derives a CustomResourceDefinition from a class.
 from kube_actors.api.resource_classes import crd_of, custom_resource
 from kube_actors.controllers.custom.context import Context, Result
 from kube_actors.controllers.custom.controller import CustomController
+from kube_actors.controllers.custom.health import ControllerHealth
 from kube_actors.controllers.custom.predicates import generation_changed
 
 __all__ = [
     "Context",
+    "ControllerHealth",
     "CustomController",
     "Result",
     "crd_of",

@@ -2,7 +2,8 @@
 
 import inspect
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import partial
 from typing import Any, TypeVar, overload
 
@@ -12,14 +13,26 @@ import orjson
 
 from kube_actors._base.callbacks import USER_ERRORS, check_function, plain_result
 from kube_actors.actor import ActorError, Metrics
-from kube_actors.api import Kind, Object, StatusError, UnknownKind, names
-from kube_actors.api.resource_classes import from_invalid_object, from_object, resource_name
-from kube_actors.client import QUEUE_MEANINGS, Client, ElectionTimes, LeaderElector
+from kube_actors.api import Kind, Kinds, Object, StatusError, UnknownKind, names
+from kube_actors.api.resource_classes import crd_of, from_invalid_object, from_object, resource_name
+from kube_actors.client import (
+    QUEUE_MEANINGS,
+    Client,
+    ElectionTimes,
+    EventRecorder,
+    FailureLog,
+    LeaderElector,
+    is_denial,
+    with_missing_rule,
+)
 from kube_actors.controllers import loop
 from kube_actors.controllers.config import EXPECTATIONS_TIMEOUT_S
+from kube_actors.controllers.custom import role
 from kube_actors.controllers.custom.children import Children
 from kube_actors.controllers.custom.context import OWNER_INDEX, Cached, Context, Result, cached
+from kube_actors.controllers.custom.health import ControllerHealth, Watchdog
 from kube_actors.controllers.custom.hot_loops import HOT_RECONCILES, Reconciled, caused, warning
+from kube_actors.controllers.custom.identity import grant, own_client
 from kube_actors.controllers.custom.writes import (
     set_finalizers,
     set_status,
@@ -32,6 +45,7 @@ T = TypeVar("T")
 Reconcile = Callable[[T, Context], Result | Awaitable[Result | None] | None]
 MapToKeys = Callable[[Any], Iterable[str]]
 UpdatePredicate = Callable[[Object, Object], bool]
+PolicyRule = Mapping[str, Sequence[str]]
 
 _DISCOVERY_DELAYS_S = (0.1, 0.2, 0.4, 0.8, 1.5, 2.0)
 _SLOW_S = 0.25
@@ -48,6 +62,8 @@ class CustomController:
 
     Pass it to ``Cluster(controllers=[...])``, or call ``run`` with a client of any cluster. A kind
     is a name that kubectl accepts, or a ``custom_resource`` class.
+
+    In an embedded cluster it has only the rights that ``manifests`` give it in production.
 
     Args:
         name: A DNS label. It names the controller's actor, field manager, Lease and Events.
@@ -67,9 +83,11 @@ class CustomController:
             triggers a reconcile; see ``generation_changed``. It does not filter creations,
             deletions, or the changes of children and other watched objects.
         blocking: Run ``reconcile`` and ``finalize`` in worker threads, unless they are async.
+        rules: More RBAC rules for its role, for the requests of ``context.client``. Each is written
+            as in a Role: ``{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}``.
 
     Raises:
-        ValueError: The name is not a DNS label.
+        ValueError: The name is not a DNS label, or a rule is incomplete.
         TypeError: A function has the wrong signature, or a kind is neither a string nor a custom
             resource.
     """
@@ -84,6 +102,9 @@ class CustomController:
     workers: int = attrs.field(default=2, kw_only=True, validator=attrs.validators.ge(1))
     predicate: UpdatePredicate | None = attrs.field(default=None, kw_only=True)
     blocking: bool = attrs.field(default=False, kw_only=True)
+    rules: Sequence[PolicyRule] = attrs.field(default=(), kw_only=True)
+    _runs: list[FailureLog] = attrs.field(factory=list, init=False, eq=False, repr=False)
+    """The failures of each of its replicas that run in this process."""
 
     # The overloads tie the functions' argument to the kind.
     @overload
@@ -100,6 +121,7 @@ class CustomController:
         workers: int = 2,
         predicate: UpdatePredicate | None = None,
         blocking: bool = False,
+        rules: Sequence[PolicyRule] = (),
     ) -> None: ...
     @overload
     def __init__(
@@ -115,6 +137,7 @@ class CustomController:
         workers: int = 2,
         predicate: UpdatePredicate | None = None,
         blocking: bool = False,
+        rules: Sequence[PolicyRule] = (),
     ) -> None: ...
     def __init__(
         self,
@@ -129,6 +152,7 @@ class CustomController:
         workers: int = 2,
         predicate: UpdatePredicate | None = None,
         blocking: bool = False,
+        rules: Sequence[PolicyRule] = (),
     ) -> None:
         self.__attrs_init__(
             name,
@@ -141,6 +165,7 @@ class CustomController:
             workers=workers,
             predicate=predicate,
             blocking=blocking,
+            rules=role.checked_rules(rules),
         )
 
     def __attrs_post_init__(self) -> None:
@@ -152,7 +177,7 @@ class CustomController:
             raise TypeError(f"owns takes a list of kinds: write owns=[{self.owns!r}]")
         if not isinstance(self.watches, Mapping):
             raise TypeError("watches takes a dict of kinds, such as {'configmaps': None}")
-        for kind in (self.kind, *self.owns, *self.watches):
+        for kind in self._kinds:
             resource_name(kind)
         check_function("reconcile", self.reconcile, "obj", "context")
         if self.finalize is not None:
@@ -168,49 +193,132 @@ class CustomController:
         """The finalizer that the controller puts on its objects if it has ``finalize``."""
         return f"kube-actors.dev/{self.name}"
 
+    @property
+    def _kinds(self) -> list[str | type]:
+        return list(dict.fromkeys((self.kind, *self.owns, *self.watches)))
+
+    @checked
+    def manifests(self, namespace: str = "default") -> list[Object]:
+        """Return the CRDs, ServiceAccount, roles and bindings that the controller needs.
+
+        The CRDs are those of its classes in the API group of ``kind``. A class of another group may
+        describe only a part of another operator's resource, whose CRD must not be overwritten.
+
+        Args:
+            namespace: Where it is deployed. Its ServiceAccount and Lease there have its name.
+
+        Raises:
+            ValueError: Only a cluster could tell a kind's API group, or ``namespace`` is invalid.
+        """
+        if names.dns1123_label(namespace):
+            raise ValueError(f"namespace must be a DNS label such as 'shop', not {namespace!r}")
+        grants = [*self._grants(), *role.election_grants(namespace, self.name)]
+        group = self._resource(self.kind).group
+        own = [cls for cls in self._classes() if self._resource(cls).group == group]
+        return [*map(crd_of, own), *role.account_manifests(self.name, namespace, grants)]
+
+    def _classes(self) -> list[type]:
+        return [kind for kind in self._kinds if isinstance(kind, type)]
+
+    def _resource(self, kind: str | type, served: Kinds | None = None) -> role.Resource:
+        return role.resource_of(kind, self._classes(), served)
+
+    def _grants(self, served: Kinds | None = None) -> Iterable[role.Grant]:
+        return role.reconcile_grants(
+            self._resource(self.kind, served),
+            [self._resource(kind, served) for kind in self.owns],
+            [self._resource(kind, served) for kind in self.watches],
+            [dict(rule) for rule in self.rules],
+            namespace=self.namespace,
+            has_finalizer=self.finalize is not None,
+        )
+
+    def health(self) -> ControllerHealth:
+        """Report what keeps the controller from working now, in this process.
+
+        A problem is a request that its role denies, a list, watch or election that has failed for
+        ten seconds, or a reconcile that has not returned after twenty. Each is also logged.
+        """
+        # Copies, because a health check may come from another thread.
+        if not (runs := list(self._runs)):
+            return ControllerHealth((f"controller {self.name} is not running",))
+        return ControllerHealth(tuple(dict.fromkeys(each for run in runs for each in run.problems)))
+
     @checked
     async def run(self, client: Client, *, election: ElectionTimes | bool = True) -> None:
         """Run the controller until cancelled. It first waits until all its kinds are served.
 
         Args:
-            client: A client of an embedded cluster, or of a real one from ``connect()``.
+            client: A client of an embedded cluster, or of a real one from ``connect()``. In
+                place of an embedded cluster's administrator, the controller acts under its role.
             election: Replicas elect a leader with a Lease of the controller's name in the client's
                 namespace. Pass ``ElectionTimes`` to change the timings, or False for no election.
         """
-        actor = client.actor
-        lead = partial(self.serve, client, Metrics(QUEUE_MEANINGS))
-        if election is False:
-            return await lead()
-        times = election if isinstance(election, ElectionTimes) else None
-        lease, identity = (client.namespace, self.name), f"{actor.address}_{actor.uid()}"
-        return await LeaderElector(client, *lease, identity, actor.clock, times=times).run(lead)
+        with self._running(client) as (own, failures):
+            lead = partial(self._lead, own, failures, Metrics(QUEUE_MEANINGS))
+            if election is False:
+                return await lead()
+            actor = own.actor
+            times = election if isinstance(election, ElectionTimes) else None
+            lease, identity = (own.namespace, self.name), f"{actor.address}_{actor.uid()}"
+            return await LeaderElector(own, *lease, identity, actor.clock, times=times).run(lead)
 
     async def serve(self, client: Client, metrics: Metrics) -> None:
         """Run the reconcile loop without leader election, reporting its queue to ``metrics``."""
-        given = dict.fromkeys((self.kind, *self.owns, *self.watches))
-        kinds = {kind: await self._wait_until_served(client, resource_name(kind)) for kind in given}
-        definition = _Adapter(self, client, kinds).definition()
-        await loop.run_loop(definition, client, client, metrics, EXPECTATIONS_TIMEOUT_S)
+        with self._running(client) as (own, failures):
+            await self._lead(own, failures, metrics)
 
-    async def _wait_until_served(self, client: Client, name: str) -> Kind:
-        attempts = 0
-        while True:
-            try:
-                return await client.kind(name)
-            except (UnknownKind, StatusError, ActorError) as error:
-                if attempts == len(_DISCOVERY_DELAYS_S):
-                    text = "controller %s is waiting for the kind %s (is its CRD applied?): %s"
-                    logger.warning(text, self.name, name, error)
-            await anyio.sleep(_DISCOVERY_DELAYS_S[min(attempts, len(_DISCOVERY_DELAYS_S) - 1)])
-            attempts += 1
+    @contextmanager
+    def _running(self, client: Client) -> Iterator[tuple[Client, FailureLog]]:
+        failures = FailureLog(f"controller {self.name}")
+        self._runs.append(failures)
+        try:
+            yield own_client(client, self.name, failures), failures
+        finally:
+            self._runs.remove(failures)
+
+    async def _lead(self, client: Client, failures: FailureLog, metrics: Metrics) -> None:
+        try:
+            kinds = {each: await _served(client, each, failures) for each in self._kinds}
+            grant(client, self._grants(client.kinds))
+            recorder = EventRecorder(client, f"{self.name}-controller", client.actor.clock)
+            definition = _Adapter(self, client, kinds, failures, recorder).definition()
+            await loop.run_loop(
+                definition, client, client, metrics, EXPECTATIONS_TIMEOUT_S, recorder=recorder
+            )
+        finally:
+            failures.clear_all()  # A standby has none of the leader's tasks.
+
+
+async def _served(client: Client, kind: str | type, failures: FailureLog) -> Kind:
+    """Wait until the API serves a kind."""
+    name = resource_name(kind)
+    task = f"find the kind {name} (is its CRD applied?)"
+    delays_s = iter(_DISCOVERY_DELAYS_S)
+    while True:
+        try:
+            found = await client.kind(name)
+        except (UnknownKind, StatusError, ActorError) as error:
+            failures.failed(task, str(error), client.actor.clock.monotonic())
+            await anyio.sleep(next(delays_s, _DISCOVERY_DELAYS_S[-1]))
+        else:
+            failures.clear(task)
+            return found
 
 
 class _Adapter:
     """Builds the loop's ``Controller`` for a ``CustomController`` whose kinds are resolved."""
 
     def __init__(
-        self, custom: CustomController, client: Client, kinds: Mapping[str | type, Kind]
+        self,
+        custom: CustomController,
+        client: Client,
+        kinds: Mapping[str | type, Kind],
+        failures: FailureLog,
+        recorder: EventRecorder,
     ) -> None:
+        self._failures = failures
+        self._recorder = recorder
         self._custom = custom
         self._client = client
         self._kind = kinds[custom.kind]
@@ -269,7 +377,10 @@ class _Adapter:
             return True
 
     def _log_failure(self, key: str, failure: loop.Failure) -> None:
-        if failure.reason not in _QUIET_FAILURES:
+        if is_denial(failure.message):
+            now_s = self._client.actor.clock.monotonic()
+            self._failures.failed(f"reconcile {key}", failure.message, now_s)
+        elif failure.reason not in _QUIET_FAILURES:
             write = " ".join(filter(None, (failure.verb, failure.kind, failure.name)))
             text = "controller %s could not %s for %s, and will retry: %s"
             logger.warning(text, self._custom.name, write, key, failure.message)
@@ -286,12 +397,18 @@ class _Adapter:
 
     def _gather(self, view: loop.View, key: str) -> tuple[loop.View, Cached] | None:
         record = view.get(self._kind.qualified, *loop.split_key(key))
-        return None if record is None else (view, record)
+        if record is None:
+            self._failures.clear(f"reconcile {key}")
+            return None
+        return view, record
 
     async def _reconcile(
         self, state: tuple[loop.View, Cached], round_: loop.Round
     ) -> tuple[loop.Effect, ...]:
         (view, record), custom = state, self._custom
+        key = loop.key_of(record.namespace, record.name)
+        if round_.failure is None or not is_denial(round_.failure.message):
+            self._failures.clear(f"reconcile {key}")
         obj = orjson.loads(record.json)
         finalizers = obj["metadata"].get("finalizers") or []
         function: Reconcile[Any] | None = custom.reconcile
@@ -311,9 +428,8 @@ class _Adapter:
         except USER_ERRORS as error:
             message = f"{type(error).__name__}: {error}"
             if round_.failure is None or round_.failure.message != message:
-                key = loop.key_of(record.namespace, record.name)
                 logger.exception("controller %s failed on %s, and will retry", custom.name, key)
-            context.event("ReconcileError", message, "Warning")
+            context.event("ReconcileError", with_missing_rule(message), "Warning")
             return (*context.events, loop.Fail("ReconcileError", message))
         this = Reconciled(
             began_s,
@@ -343,9 +459,10 @@ class _Adapter:
         awaited = custom.blocking and not inspect.iscoroutinefunction(function)
         if awaited:
             # A thread cannot be cancelled, and must not hold up a shutdown or a failover.
-            result = await anyio.to_thread.run_sync(
-                call, abandon_on_cancel=True, limiter=self._threads
-            )
+            with self._watchdog(context).watching():
+                result = await anyio.to_thread.run_sync(
+                    call, abandon_on_cancel=True, limiter=self._threads
+                )
         else:
             began_s = anyio.current_time()
             result = call()
@@ -354,11 +471,18 @@ class _Adapter:
                 text = "controller %s held the event loop for %.1f s: pass blocking=True"
                 logger.warning(text, custom.name, held_s)
         if inspect.isawaitable(result):
-            result, awaited = await result, True
+            with self._watchdog(context).watching(result):
+                result, awaited = await result, True
         result = result or Result()
         if not isinstance(result, Result):
             raise TypeError(f"a reconcile function must return a Result or None, not {result!r}")
         return result, awaited
+
+    def _watchdog(self, context: Context) -> Watchdog:
+        about = loop.reference_to(context.object).to_object()
+        warn = partial(self._recorder.record, about, "Warning", "ReconcileHung")
+        key = loop.key_of(context.namespace, context.name)
+        return Watchdog(self._client.actor, self._failures, key, warn)
 
     def _follow_up(
         self, context: Context, round_: loop.Round, this: Reconciled

@@ -230,15 +230,16 @@ async def run_loop(
     metrics: Metrics,
     expectations_timeout_s: float,
     builtin: Kinds = BUILTIN,
+    recorder: EventRecorder | None = None,
 ) -> None:
     """Run a controller's informers, work queue and workers until cancelled.
 
     ``watcher`` is the client of the informers, and ``client`` makes all other requests.
-    ``builtin`` has the built-in kinds that the API serves.
+    ``builtin`` has the built-in kinds that the API serves. A given ``recorder`` is run here too.
     """
     actor = client.actor
     source = controller.source or f"{controller.name}-controller"
-    recorder = EventRecorder(client, source, actor.clock)
+    recorder = recorder or EventRecorder(client, source, actor.clock)
 
     def record(about: Reference, type_: str, reason: str, message: str) -> None:
         recorder.record(about.to_object(), type_, reason, message)

@@ -1,15 +1,15 @@
 """The definition of an operator test: the operator, its user's steps and the expected outcome."""
 
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from copy import copy
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from kube_actors.api import BUILTIN, DEFAULT_RELEASE, Object, Release, StatusError, release_of
+from kube_actors.api.resource_classes import is_resource
 from kube_actors.campaign import read_checks, suggestion
 from kube_actors.campaign.charts import render
-from kube_actors.client import Client
 from kube_actors.cluster import NodeSpec
 from kube_actors.node.images import ImagePolicy, PythonImage, parse_images
 from kube_actors.operators.deployment.deployment import Deployment, with_namespaces
@@ -94,7 +94,7 @@ class OperatorTest:
         operator: Operator,
         *,
         setup: Any = (),
-        steps: str | Path | Object | Callable[[Client], Awaitable[object]] | Iterable[Any] = (),
+        steps: Any = (),
         expect: Any = (),
         always: Any = (),
         faults: str | Iterable[str] = tuple(FAULTS),
@@ -244,7 +244,8 @@ def _group(obj: Object) -> str:
 
 
 def _as_iterable(value: Any) -> Iterable[Any]:
-    return [value] if isinstance(value, str | Path | dict) or callable(value) else value
+    is_one = isinstance(value, str | Path | dict) or callable(value) or is_resource(value)
+    return [value] if is_one else value
 
 
 def _select_names(name: str, value: Iterable[str], known: Collection[str]) -> frozenset[str]:
