@@ -58,6 +58,7 @@ from kube_actors.operators.run.real_pods import RealPods, pod_network_of
 from kube_actors.operators.run.supervisor import Supervisor
 from kube_actors.operators.run.user import User
 from kube_actors.operators.run.waiting import START_S, Waiter
+from kube_actors.operators.runners.function import is_in_operator
 from kube_actors.operators.runners.program import runs_directory
 from kube_actors.operators.runners.protocol import Stage
 from kube_actors.operators.runners.servers import Servers
@@ -78,6 +79,7 @@ _SINGLE_MASTER_VIRTUAL = evolve(
 No other master competes for the Leases, so it reacquires them at once after a restart.
 """
 _SAME_DATE_S = 3600.0
+_OPERATOR_LOG = logging.Formatter(logging.BASIC_FORMAT)
 _DELAYS: tuple[ApiFault, ...] = ("delay", "hold-event")
 _LATENCIES = ((0.05, 0.15), (0.15, 0.0), (0.03, 0.0), (0.0, 0.15))
 """The longest delay of a request and of a watch event, as shares of the quiet period."""
@@ -214,6 +216,11 @@ class OperatorRun(ClusterRun[OperatorRecord]):
 
     def logged(self, record: logging.LogRecord) -> None:
         """Record an exception or API server error that the cluster logged, redacting secrets."""
+        if is_in_operator():
+            # An operator that uses our client logs to the same loggers as the cluster.
+            if record.levelno >= logging.WARNING:
+                self.output.write(f"{_OPERATOR_LOG.format(record)}\n".encode(errors="replace"))
+            return
         if record.levelno < logging.ERROR:
             return
         if record.exc_info and record.exc_info[1]:

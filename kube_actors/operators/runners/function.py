@@ -42,6 +42,14 @@ class _Loop(GuestLoop):
             raise
 
 
+def is_in_operator() -> bool:
+    """Check whether the caller runs in the event loop of an operator that is a function."""
+    try:
+        return isinstance(asyncio.get_running_loop(), _Loop)
+    except RuntimeError:
+        return False
+
+
 class FunctionInstance:
     """One instance of an operator that is the async function ``main``.
 
