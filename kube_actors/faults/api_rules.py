@@ -187,6 +187,8 @@ class FaultRule:
 
     def __attrs_post_init__(self) -> None:
         kind = KINDS.get(self.fault)
+        if kind is None and (short := str(self.fault).removeprefix("api-")) in KINDS:
+            raise Malformed("fault", f"write {short!r}: a rule names its fault without 'api-'")
         if kind is None:
             raise Malformed("fault", f"unknown fault {self.fault!r}; use {', '.join(KINDS)}")
         self._check_types()

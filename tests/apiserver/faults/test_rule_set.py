@@ -123,6 +123,7 @@ def test_rules_are_added_together_or_not_at_all() -> None:
     ("said", "line"),
     [
         ({"fault": "explode"}, "fault: unknown fault 'explode'; use status, delay"),
+        ({"fault": "api-status"}, "fault: write 'status': a rule names its fault without"),
         ({"fault": "delay", "code": 500}, "code: delay has no such parameter"),
         ({"fault": "status", "code": 418}, "code: 418 is not one of 403, 404"),
         ({"fault": "status", "code": 404}, "beyond: status 404 violates Kubernetes' guarantees"),
