@@ -39,6 +39,7 @@ from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.custom.served import ServedKinds
 from kube_actors.apiserver.endpoints.channel import ChannelServer
 from kube_actors.apiserver.event_expiry import run_event_expiry
+from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.apiserver.housekeeping import run_bookmarks, run_compaction
 from kube_actors.apiserver.metrics.requests import MEANINGS, RequestCounts
 from kube_actors.apiserver.metrics.store import MeasuredStore
@@ -56,12 +57,13 @@ async def run_apiserver(
     *,
     store: Callable[[Actor], Store] | None = None,
     serving: Callable[[Server], None] | None = None,
+    faults: FaultRuleSet | None = None,
 ) -> None:
     """Run the apiserver until cancelled.
 
     ``store`` is a function that creates the store client; the default client connects to the
     built-in Raft store. The callback ``serving`` gets the apiserver's shared state (``Server``)
-    once, after the watch cache is filled.
+    once, after the watch cache is filled. ``faults`` has the API fault rules for actors' requests.
     """
     server = build_server(actor, config, store(actor) if store else None)
     filled = anyio.Event()
@@ -90,7 +92,7 @@ async def run_apiserver(
         actor.spawn(run_api_services, server, name="api-services")
     if serving is not None:
         serving(server)
-    channel_server = ChannelServer(actor, server)
+    channel_server = ChannelServer(actor, server, faults or FaultRuleSet(anyio.current_time))
     actor.spawn(channel_server.run_sweep, name="sweep")
     with guard_addresses(SimulatedAddresses(server.cache).owner):
         while True:

@@ -138,7 +138,7 @@ def list_faults(as_json: bool) -> None:
 def api() -> None:
     """Manage rules that inject faults into API requests; `kinds` lists the faults.
 
-    The rules affect HTTP clients only, not the cluster's own components.
+    The rules affect your clients, and never the cluster's own components.
     """
 
 

@@ -61,7 +61,13 @@ if TYPE_CHECKING:
         send_to_session,
     )
     from kube_actors.client.targets import ObjectTarget, find_target, split_target
-    from kube_actors.client.transport import REQUEST_MEANINGS, FailoverTransport, status_of
+    from kube_actors.client.transport import (
+        REQUEST_MEANINGS,
+        RETRIES_MAX,
+        USER_AGENT,
+        FailoverTransport,
+        status_of,
+    )
     from kube_actors.client.waiting import Conditions, accepts_condition_after_name, wait_for
     from kube_actors.client.watch import INITIAL_EVENTS_END, Event, Watch
     from kube_actors.client.work_queue import QUEUE_MEANINGS, WorkQueue
@@ -127,7 +133,13 @@ else:
                 "send_to_session",
             ],
             "kube_actors.client.targets": ["ObjectTarget", "find_target", "split_target"],
-            "kube_actors.client.transport": ["FailoverTransport", "status_of", "REQUEST_MEANINGS"],
+            "kube_actors.client.transport": [
+                "FailoverTransport",
+                "status_of",
+                "REQUEST_MEANINGS",
+                "RETRIES_MAX",
+                "USER_AGENT",
+            ],
             "kube_actors.client.waiting": [
                 "Conditions",
                 "accepts_condition_after_name",

@@ -20,7 +20,7 @@ class ApiRequest:
     ``path`` has no query, e.g. ``/apis/apps/v1/namespaces/a/deployments/web``. ``content_type``
     describes ``body`` (JSON, YAML or a patch type). ``user`` and ``groups`` identify the caller;
     the server trusts the channel they arrive on. ``headers`` are for the backend of a proxy
-    request.
+    request. API faults apply only to a request with a ``user_agent``.
     """
 
     method: str
@@ -32,6 +32,7 @@ class ApiRequest:
     groups: tuple[str, ...] = ()
     accept: str = "application/json"
     headers: tuple[tuple[str, str], ...] = ()
+    user_agent: str = ""
 
 
 @message("api.response")
@@ -75,7 +76,10 @@ class WatchBatch:
 
 @message("api.refused")
 class ApiRefused(ActorError):
-    """The API server rejected a watch or log stream; ``body`` is the ``Status`` as JSON."""
+    """The API server rejected a watch or log stream; ``body`` is the ``Status`` as JSON.
+
+    It also fails a call that met an API fault, which must not be sent to another server.
+    """
 
     status: int
     body: Blob

@@ -18,6 +18,7 @@ class RateLimitedTransport(FailoverTransport):
         super().__init__(
             transport.actor, transport.apiservers, transport.user, transport.groups, metrics=metrics
         )
+        self.user_agent = transport.user_agent
         self._qps, self._burst = qps, burst
         self._full_s = -math.inf
 

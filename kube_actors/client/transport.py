@@ -33,6 +33,10 @@ from kube_actors.client.warning_log import WarningLog
 _NOT_RECEIVED = (Unreachable, Overloaded)
 _UNKNOWN = (ActorCrashed, DeadlineExceeded)
 _PROBE_S = 1.0
+RETRIES_MAX = 10
+"""How often client-go repeats a request after a Retry-After, or a read whose connection broke."""
+USER_AGENT = "kube-actors"
+"""The user agent of a user's client that has no name of its own."""
 _REQUESTS = "rest_client_requests_total"
 REQUEST_MEANINGS = {_REQUESTS: "Requests to API servers, by status code, method and host."}
 
@@ -77,6 +81,10 @@ class FailoverTransport:
         self.warnings: WarningLog | None = None
         self.has_fixed_user = False
         """True if credentials decide the user, whatever the requests name."""
+        self.user_agent = ""
+        """Sent with each request, which API faults then apply to. The components have none."""
+        self.acting_user_agent = ""
+        """The user agent that ``acting_as`` gives to its copy, if this transport has none."""
         self._servers = ServerSelector(apiservers, actor.address if actor else "")
 
     @property
@@ -117,6 +125,7 @@ class FailoverTransport:
             metrics=self._metrics,
         )
         transport.warnings, transport.has_fixed_user = self.warnings, self.has_fixed_user
+        transport.user_agent, transport.acting_user_agent = self.user_agent, self.acting_user_agent
         return transport
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "FailoverTransport":
@@ -128,22 +137,22 @@ class FailoverTransport:
             )
         transport = copy.copy(self)
         transport.user, transport.groups = user, tuple(groups)
+        transport.user_agent = self.user_agent or self.acting_user_agent
         return transport
 
     def signed(self, request: ApiRequest) -> ApiRequest:
-        """Fill in the request's user and groups from this transport, unless it has a user."""
-        if request.user:
-            return request
+        """Fill in this transport's user, groups and user agent, unless the request has its own."""
         return ApiRequest(
             request.method,
             request.path,
             request.query,
             request.content_type,
             request.body,
-            self.user,
-            self.groups,
+            request.user or self.user,
+            request.groups if request.user else self.groups,
             request.accept,
             request.headers,
+            request.user_agent or self.user_agent,
         )
 
     async def request(self, request: ApiRequest) -> ApiResponse:
@@ -163,7 +172,12 @@ class FailoverTransport:
             for apiserver in self._servers.order(clock.monotonic()):
                 if refusal is not None and not await self._answers(apiserver, request):
                     continue
-                answer = await self._attempt(apiserver, request)
+                try:
+                    answer = await self._attempt(apiserver, request)
+                except ApiRefused as injected:
+                    # Another server would hide the fault, which an HTTP client does see.
+                    self._count(apiserver, request, str(injected.status))
+                    return ApiResponse(injected.status, injected.body)
                 if isinstance(answer, ActorError):
                     failure = answer
                 elif _asks_elsewhere(answer):

@@ -315,7 +315,8 @@ def _children(plan: MasterPlan, machine: Machine, load_balancer: ApiLoadBalancer
         lease = scheduling.lease_name if scheduling.election else ""
         config = attrs.evolve(plan.api, stores=plan.stores, scheduler_lease=lease)
         try:
-            await run_apiserver(actor, config, store=await _engine_of(actor, plan), serving=serving)
+            engine, faults = await _engine_of(actor, plan), load_balancer.faults
+            await run_apiserver(actor, config, store=engine, serving=serving, faults=faults)
         finally:
             load_balancer.closed(number)
 

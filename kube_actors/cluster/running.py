@@ -20,7 +20,7 @@ from kube_actors.actor import (
     MemoryNetwork,
     Supervisor,
 )
-from kube_actors.client import Client
+from kube_actors.client import USER_AGENT, Client
 from kube_actors.client.admin_api import REQUESTS, ChaosVerb, ClusterStatus, FaultChange, Nothing
 from kube_actors.cluster.addresses import PodNetwork, dns_endpoint
 from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
@@ -106,6 +106,7 @@ class RunningCluster:
         self.spawned = SpawnedActors(resources.root)
         self.faults = faults = Faults(resources.root, resources.network, self.app.faults)
         self.client = self._administrator(config.addresses("apiserver")).logging_warnings()
+        self.client.transport.acting_user_agent = USER_AGENT
         engine = plan.engine(actor) if plan.engine else None
         self.store: Store = engine or StoreClient(actor, config.addresses("store"))
         self.health = Health(actor, config.masters, self.app, engine)

@@ -87,6 +87,7 @@ def user_actor(
 
     async def run(actor: Actor) -> None:
         client = Client(actor, apiservers, user=f"system:actor:{name}").logging_warnings()
+        client.transport.user_agent = name
         try:
             running: object = function(actor, client)
             # Only a call can tell: a lambda may return a coroutine.

@@ -353,7 +353,7 @@ class PullFailure(LastingPodFault):
 
 @frozen
 class ApiRule(Fault):
-    """A fault that is injected into the API server's responses to HTTP clients.
+    """A fault that is injected into the API server's responses to the user's clients.
 
     ``rule`` specifies the effect and which requests it applies to.
 

@@ -5,7 +5,8 @@ the pipeline asks for it, after authentication and authorization. Watches and lo
 back-pressure and end when the client disconnects.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
+from contextlib import nullcontext
 from functools import lru_cache, partial
 
 import anyio
@@ -26,12 +27,11 @@ from kube_actors.apiserver.endpoints.observed import show_request
 from kube_actors.apiserver.endpoints.relaying import relay
 from kube_actors.apiserver.endpoints.streaming.negotiation import hold
 from kube_actors.apiserver.faults import (
+    INJECTED,
     FaultRuleSet,
     Injector,
     Step,
-    cut_short,
-    plan,
-    trace_events,
+    send_events,
     watched,
 )
 from kube_actors.apiserver.http import as_request
@@ -52,10 +52,10 @@ from kube_actors.apiserver.request import (
     error_response,
 )
 from kube_actors.apiserver.server import Server
-from kube_actors.client import WatchEvent
 
 _PROXIES_MAX = 64
 """Only the nearest forwarded addresses are parsed: a client can send 14,000, at 7 µs each."""
+_NO_FAULTS = nullcontext()
 
 
 def create_app(
@@ -79,41 +79,43 @@ def create_app(
             raise ValueError(f"unsupported ASGI scope {scope['type']!r}")
         headers = _first(scope["headers"])
         tracked = InFlightRequest(limiter, scope["method"], headers, receive)
-        try:
-            request = _read(scope, headers)
-            show_answer = None
-            if actor is not None and actor.runtime.observers and request.method != "GET":
-                show_answer = show_request(actor, request)
-            if rules.standing or rules.listeners:
-                injector = Injector(rules, server, tracked.read_body)
-                answer = await handle(server, request, injector.read_body)
-                send = injector.answered(request, answer, as_messages(scope, answer, send))
-            else:
-                answer = await handle(server, request, tracked.read_body)
+        injector = None
+        if rules.standing or rules.listeners:
+            injector = Injector(rules, server, tracked.read_body)
+            send = partial(injector.response.send_asgi, scope, send)
+        with injector.response if injector else _NO_FAULTS:
+            try:
+                request = _read(scope, headers)
+                show_answer = None
+                if actor is not None and actor.runtime.observers and request.method != "GET":
+                    show_answer = show_request(actor, request)
+                answer = await handle(server, request, (injector or tracked).read_body)
                 send = as_messages(scope, answer, send)
-            if show_answer is not None:
-                show_answer(answer)
-            tracked.answered(unfinished=isinstance(answer, ChunkedResponse))
-            answer = laid_out(answer, request)
-            if takes_gzip(headers.get(b"accept-encoding", b"")):
-                answer = compressed(answer)
-            if isinstance(answer, SessionResponse):
-                await hold(answer, scope, receive, send)
-            elif isinstance(answer, WatchResponse):
-                gone = DisconnectScope(scope, receive)
-                await _send_watch(
-                    answer, request, tracked, gone, send, rules, server, pieces, wake_queue
-                )
-            elif isinstance(answer, ProxyResponse):
-                await relay(answer, scope["type"], receive, send)
-            elif isinstance(answer, StreamResponse):
-                await _send_stream(answer, tracked, DisconnectScope(scope, receive), send)
-            else:
-                await _give(answer, tracked, send)
-        except errors.StatusError as error:
-            await _send(send, error_response(error), tracked)
-        finally:
-            tracked.leave()
+                if injector is not None:
+                    injector.trace(request, answer)
+                if show_answer is not None:
+                    show_answer(answer)
+                tracked.answered(unfinished=isinstance(answer, ChunkedResponse))
+                answer = laid_out(answer, request)
+                if takes_gzip(headers.get(b"accept-encoding", b"")):
+                    answer = compressed(answer)
+                if isinstance(answer, SessionResponse):
+                    await hold(answer, scope, receive, send)
+                elif isinstance(answer, WatchResponse):
+                    gone = DisconnectScope(scope, receive)
+                    await _send_watch(
+                        answer, request, tracked, gone, send, rules, server, pieces, wake_queue
+                    )
+                elif isinstance(answer, ProxyResponse):
+                    await relay(answer, scope["type"], receive, send)
+                elif isinstance(answer, StreamResponse):
+                    await _send_stream(answer, tracked, DisconnectScope(scope, receive), send)
+                else:
+                    await _give(answer, tracked, send)
+            except errors.StatusError as error:
+                await _send(send, error_response(error), tracked)
+            finally:
+                tracked.leave()
 
     return app
 
@@ -265,9 +267,8 @@ async def _send_watch(
                 whole = ended = False
                 if rules.standing or rules.listeners:
                     subject = watched(request, tracked.who)
-                    steps = plan(rules, subject, events)
-                    trace = partial(trace_events, rules, server.cache, subject)
-                    ended = await _take_steps(steps, answer.content_type, send, trace)
+                    send_step = partial(_send_step, answer.content_type, send)
+                    ended = await send_events(rules, server.cache, subject, events, send_step)
                 else:
                     await _send_pieces(pieces.of(events, answer.content_type), send)
                 # Otherwise an idle watch would keep the events in memory.
@@ -291,25 +292,14 @@ async def _send_pieces(pieces: Iterable[bytes], send: Send) -> None:
         await send({"type": "http.response.body", "body": body, "more_body": True})
 
 
-async def _take_steps(
-    steps: Iterable[Step],
-    content_type: str,
-    send: Send,
-    trace: Callable[[Sequence[WatchEvent]], None],
-) -> bool:
-    """Send watch events with injected faults; return whether the watch has ended.
-
-    Raises ``ConnectionAbortedError`` if a fault cuts the connection.
-    """
-    for step in steps:
-        if step.held is not None:
-            await step.held.hold()
-        sent = partial(cut_short, send) if step.cut else send
-        await _send_pieces(watch_pieces(step.events, content_type), sent)
-        trace(step.events)
-        if step.ends:
-            return True
-    return False
+async def _send_step(content_type: str, send: Send, step: Step) -> None:
+    """Send watch events; raises ``ConnectionAbortedError`` if a fault cuts the connection."""
+    pieces = watch_pieces(step.events, content_type)
+    if step.cut:
+        first = next(pieces)
+        await _send_pieces([first[: len(first) // 2]], send)
+        raise ConnectionAbortedError(INJECTED)
+    await _send_pieces(pieces, send)
 
 
 async def _send_stream(

@@ -1,6 +1,7 @@
 """Serve the API to other actors, by messages instead of HTTP (the "actor channel").
 
 An ``ApiRequest`` message is answered with an ``ApiResponse``, or with a stream of watch events.
+API faults apply to the requests that have a user agent, which are those of the user's own code.
 """
 
 from collections import Counter
@@ -10,10 +11,17 @@ from functools import lru_cache, partial
 import anyio
 import attrs
 
-from kube_actors.actor import Actor, Blob, Delivery, MalformedMessage, StreamWriter, Workers
+from kube_actors.actor import Actor, Blob, Delivery, MalformedMessage, Workers
 from kube_actors.api import errors
-from kube_actors.apiserver.endpoints.streaming.actors import ChannelSessions
+from kube_actors.apiserver.endpoints.channel_faults import (
+    Failure,
+    broken,
+    rejected,
+    send_with_faults,
+)
+from kube_actors.apiserver.endpoints.streaming.actors import ChannelSessions, SendItem
 from kube_actors.apiserver.endpoints.watches import ChannelWatches
+from kube_actors.apiserver.faults import FaultRuleSet, Injector, ResponseFaults, watched
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.request import (
     ANONYMOUS,
@@ -31,6 +39,7 @@ from kube_actors.apiserver.request import (
 )
 from kube_actors.apiserver.server import Server
 from kube_actors.client import (
+    RETRIES_MAX,
     ApiRefused,
     ApiRequest,
     ApiResponse,
@@ -68,17 +77,18 @@ class ChannelServer:
     ``node_streams_max``.
     """
 
-    def __init__(self, actor: Actor, server: Server) -> None:
+    def __init__(self, actor: Actor, server: Server, rules: FaultRuleSet) -> None:
         self._actor = actor
+        self._rules = rules
         self._callers = Workers(actor, self._answer)
         self._server = server
-        self._in_flight = 0
+        self._in_flight = self._in_flight_with_faults = 0
         self._streams: dict[int, tuple[Delivery, anyio.CancelScope]] = {}
         self._opened = 0
         self._streams_of: Counter[str] = Counter()
         self._calls_of: Counter[str] = Counter()
         self._sessions = ChannelSessions()
-        self._watches = ChannelWatches(actor)
+        self._watches = ChannelWatches(actor, rules, server.cache)
         actor.spawn(self._watches.run, name="watches")
 
     def dispatch(self, delivery: Delivery) -> None:
@@ -91,6 +101,8 @@ class ChannelServer:
                 delivery.fail(
                     MalformedMessage(f"{type(delivery.message).__name__} is not a request")
                 )
+        elif delivery.message.user_agent and self._meets_faults(delivery):
+            self._actor.spawn(self._answer_with_faults, delivery)
         elif delivery.expects == "stream" or self._takes_call(self._node_of(delivery)):
             self._callers.give(delivery)
         else:
@@ -100,6 +112,10 @@ class ChannelServer:
     def _node_of(self, delivery: Delivery) -> str:
         node_of = self._server.config.node_of
         return node_of(delivery.source) if node_of is not None else ""
+
+    def _meets_faults(self, delivery: Delivery) -> bool:
+        rules = self._rules
+        return bool(rules.standing or rules.listeners) and not self._node_of(delivery)
 
     def _takes_call(self, node: str) -> bool:
         """Count a call as in flight, or return False if there is no capacity for it.
@@ -129,11 +145,7 @@ class ChannelServer:
     async def _answer_call(self, delivery: Delivery) -> None:
         try:
             answer = await self._handle(delivery)
-            if isinstance(answer, WatchResponse):
-                answer.end()
-            if isinstance(answer, WatchResponse | SessionResponse | ProxyResponse):
-                answer = error_response(_NOT_A_CALL)
-            if isinstance(answer, StreamResponse):
+            if not isinstance(answer, ApiServerResponse):
                 answer = await _whole(answer)
             delivery.reply(ApiResponse(answer.status, Blob(answer.body), answer.warnings))
         finally:
@@ -141,12 +153,70 @@ class ChannelServer:
             if node := self._node_of(delivery):
                 _count_down(self._calls_of, node)
 
-    async def _handle(self, delivery: Delivery) -> _Answered:
+    async def _answer_with_faults(self, delivery: Delivery) -> None:
+        """Serve a request under the fault rules, with the retries of an HTTP client.
+
+        These calls have a limit of their own, so that delayed ones never crowd out the components.
+        """
+        is_call = delivery.expects == "reply"
+        if is_call and self._in_flight_with_faults >= self._server.config.in_flight_max:
+            delivery.fail(_refused(error_response(_BUSY)))
+            return
+        self._in_flight_with_faults += is_call
+        try:
+            retries = RETRIES_MAX
+            while not delivery.cancelled and (failure := await self._attempt(delivery)):
+                if not (retries and 0 < failure.retry_s < delivery.remaining_s):
+                    delivery.fail(_refused(error_response(failure.error)))
+                    return
+                retries -= 1
+                await anyio.sleep(failure.retry_s)
+        finally:
+            self._in_flight_with_faults -= is_call
+
+    async def _attempt(self, delivery: Delivery) -> Failure | None:
+        """Serve a request once under the fault rules; return the failure if one made it fail."""
+        message, injector = delivery.message, Injector(self._rules, self._server)
+        answer = await self._handle(delivery, injector)
+        try:
+            with injector.response:
+                if injector.rejection is not None:
+                    await injector.response.body()
+                    return rejected(injector.rejection, injector.subresource)
+                await self._respond_with_faults(answer, delivery, injector.response)
+        except ConnectionAbortedError:
+            if isinstance(answer, WatchResponse):
+                answer.end()
+            return broken(message, injector.subresource, in_body=injector.response.cut == "body")
+        return None
+
+    async def _respond_with_faults(
+        self, answer: _Answered, delivery: Delivery, faults: ResponseFaults
+    ) -> None:
+        if delivery.expects == "reply":
+            answer = await _whole(answer)
+            await faults.body()
+            delivery.reply(ApiResponse(answer.status, Blob(answer.body), answer.warnings))
+        elif isinstance(answer, ApiServerResponse | WatchResponse):
+            await faults.body()
+            await self._stream(answer, delivery)
+        else:
+            if isinstance(answer, StreamResponse):
+                await faults.head()
+            writer = delivery.open()
+            refusal = await self._copy(answer, delivery, partial(send_with_faults, faults, writer))
+            await faults.body()
+            writer.close(refusal)
+
+    async def _handle(self, delivery: Delivery, injector: Injector | None = None) -> _Answered:
         message, node = delivery.message, self._node_of(delivery)
         if node and not _is_of_node(message, node):
             detail = f"{delivery.source} may act only for the node {node}, not as {message.user!r}"
             return error_response(errors.forbidden(None, "", detail))
-        answer = await handle(self._server, to_request(message, delivery.source))
+        request = to_request(message, delivery.source)
+        answer = await handle(self._server, request, injector.read_body if injector else None)
+        if injector is not None:
+            injector.trace(request, answer)
         if isinstance(answer, SessionResponse) and answer.dial and len(answer.ports) != 1:
             return error_response(_ONE_PORT)
         # A channel reply cannot be chunked.
@@ -164,7 +234,7 @@ class ChannelServer:
             answer = await self._handle(delivery)
             if isinstance(answer, WatchResponse):
                 ended = partial(self._release, node, answer.ended)
-                self._watches.open(attrs.evolve(answer, ended=ended), delivery)
+                self._watches.open(attrs.evolve(answer, ended=ended), delivery, None)
             else:
                 await self._stream(answer, delivery)
                 self._release(node)
@@ -176,45 +246,60 @@ class ChannelServer:
 
     async def _stream(self, answer: _Answered, delivery: Delivery) -> None:
         if isinstance(answer, ApiServerResponse):
-            delivery.fail(ApiRefused(answer.status, Blob(answer.body)))
-            return
-        if isinstance(answer, WatchResponse):
-            self._watches.open(answer, delivery)
-            return
+            delivery.fail(_refused(answer))
+        elif isinstance(answer, WatchResponse):
+            message, subject = delivery.message, None
+            if message.user_agent:
+                subject = watched(to_request(message), message.user or ANONYMOUS.name)
+            self._watches.open(answer, delivery, subject)
+        else:
+            writer = delivery.open()
+            writer.close(await self._copy(answer, delivery, writer.send))
+
+    async def _copy(
+        self,
+        answer: StreamResponse | SessionResponse | ProxyResponse,
+        delivery: Delivery,
+        send: SendItem,
+    ) -> ApiRefused | None:
+        """Send a stream until it ends or its reader leaves; return its error, if it has one."""
         self._opened += 1
-        ticket, writer = self._opened, delivery.open()
+        ticket = self._opened
         try:
             with anyio.CancelScope() as scope:
                 self._streams[ticket] = (delivery, scope)
                 if isinstance(answer, SessionResponse):
-                    await self._sessions.hold(answer, delivery, ticket)
+                    await self._sessions.hold(answer, delivery, ticket, send)
                 elif isinstance(answer, ProxyResponse):
-                    await _relay(answer, writer)
+                    await _relay(answer, send)
                 else:
-                    await _copy(answer, writer)
-            writer.close()
+                    await _send_log(answer, send)
         except errors.StatusError as error:
-            refusal = error_response(error)
-            writer.close(ApiRefused(refusal.status, Blob(refusal.body)))
+            return _refused(error_response(error))
         except anyio.BrokenResourceError:
             pass
         finally:
             del self._streams[ticket]
+        return None
 
 
-async def _copy(answer: StreamResponse, writer: StreamWriter) -> None:
+def _refused(response: ApiServerResponse) -> ApiRefused:
+    return ApiRefused(response.status, Blob(response.body))
+
+
+async def _send_log(answer: StreamResponse, send: SendItem) -> None:
     async with answer.chunks as chunks:
         async for chunk in chunks:
             if chunk:
-                await writer.send(LogChunk(Blob(chunk)))
+                await send(LogChunk(Blob(chunk)))
 
 
-async def _relay(answer: ProxyResponse, writer: StreamWriter) -> None:
+async def _relay(answer: ProxyResponse, send: SendItem) -> None:
     async with answer.relayed as there:
         if there.status == 101:
             raise errors.bad_request("connection upgrades require HTTP")
         headers = tuple((n.decode("latin-1"), v.decode("latin-1")) for n, v in there.headers)
-        await writer.send(ResponseHead(there.status, headers))
+        await send(ResponseHead(there.status, headers))
         while there.pieces is not None:
             try:
                 piece = await anext(there.pieces)
@@ -222,10 +307,17 @@ async def _relay(answer: ProxyResponse, writer: StreamWriter) -> None:
                 return
             except anyio.EndOfStream, anyio.BrokenResourceError:
                 raise errors.service_unavailable("the response was interrupted") from None
-            await writer.send(LogChunk(Blob(piece)))
+            await send(LogChunk(Blob(piece)))
 
 
-async def _whole(answer: StreamResponse) -> ApiServerResponse:
+async def _whole(answer: _Answered) -> ApiServerResponse:
+    """Return a response in the form of a call's single reply."""
+    if isinstance(answer, ApiServerResponse):
+        return answer
+    if isinstance(answer, WatchResponse):
+        answer.end()
+    if not isinstance(answer, StreamResponse):
+        return error_response(_NOT_A_CALL)
     try:
         async with answer.chunks as chunks:
             return ApiServerResponse(
@@ -245,8 +337,8 @@ def _is_of_node(message: ApiRequest, node: str) -> bool:
 def to_request(message: ApiRequest, source: str = "") -> Request:
     """Convert an actor's message to a pipeline ``Request``, trusting the user that it names.
 
-    ``source`` is the calling actor's address. It sets the user agent to that of the matching
-    Kubernetes component.
+    ``source`` is the calling actor's address. A message without a user agent gets that of the
+    matching Kubernetes component.
     """
     return Request(
         method=message.method,
@@ -256,7 +348,7 @@ def to_request(message: ApiRequest, source: str = "") -> Request:
         content_type=message.content_type,
         accept=message.accept,
         body=message.body,
-        user_agent=_PROGRAMS.get(source.partition("/")[0], "kube-actors"),
+        user_agent=message.user_agent or _PROGRAMS.get(source.partition("/")[0], "kube-actors"),
         headers=[(n.lower().encode(), v.encode()) for n, v in message.headers],
     )
 

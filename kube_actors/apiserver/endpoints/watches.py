@@ -12,19 +12,25 @@ import anyio
 from attrs import field
 
 from kube_actors._base.frozen import define
-from kube_actors.actor import Actor, Blob, Delivery, Workers
+from kube_actors.actor import Actor, Blob, Delivery, StreamWriter, Workers
 from kube_actors.actor.loop import Timer, Timers, running_library
 from kube_actors.api import StatusError
+from kube_actors.apiserver.cache import WatchCache
+from kube_actors.apiserver.faults import FaultRuleSet, Step, Subject, send_events
 from kube_actors.apiserver.request import WatchResponse, error_response
 from kube_actors.client import ApiRefused, WatchBatch
 
 
 @define(eq=False)
 class _Watch:
-    """A watch that an actor has open; ``asleep`` is true while it has no events to send."""
+    """A watch that an actor has open; ``asleep`` is true while it has no events to send.
+
+    ``subject`` is what fault rules match, and None if they do not apply to this watch.
+    """
 
     answer: WatchResponse
     delivery: Delivery
+    subject: Subject | None
     timeout: Timer = field(init=False)
     asleep: bool = True
 
@@ -36,7 +42,8 @@ class ChannelWatches:
     ``run`` is cancelled.
     """
 
-    def __init__(self, actor: Actor) -> None:
+    def __init__(self, actor: Actor, rules: FaultRuleSet, cache: WatchCache) -> None:
+        self._rules, self._cache = rules, cache
         # Separate from the actor system's timers: these stop with the actor, and their exceptions
         # crash it.
         self._timers = Timers(running_library())
@@ -53,9 +60,9 @@ class ChannelWatches:
             for watch in list(self._open):
                 self._end(watch)
 
-    def open(self, answer: WatchResponse, delivery: Delivery) -> None:
+    def open(self, answer: WatchResponse, delivery: Delivery, subject: Subject | None) -> None:
         """Start streaming a watch's events to the actor that sent the request (``delivery``)."""
-        watch = _Watch(answer, delivery)
+        watch = _Watch(answer, delivery, subject)
         self._open[watch] = None
         delivery.open()
         delivery.forget_message()
@@ -88,9 +95,16 @@ class ChannelWatches:
 
     async def _send(self, watch: _Watch) -> None:
         watcher, writer = watch.answer.watcher, watch.delivery.open()
+        rules, subject = self._rules, watch.subject
         try:
             while events := await watcher.next_batch():
-                await writer.send(WatchBatch(tuple(events)))
+                if subject is None or not (rules.standing or rules.listeners):
+                    await writer.send(WatchBatch(tuple(events)))
+                elif await send_events(
+                    rules, self._cache, subject, events, partial(_send_step, writer)
+                ):
+                    self._close(watch)
+                    return
         except StatusError as error:
             refusal = error_response(error)
             self._close(watch, ApiRefused(refusal.status, Blob(refusal.body)))
@@ -113,3 +127,9 @@ class ChannelWatches:
             watch.asleep = False
             watch.timeout.cancel()
             watch.answer.end()
+
+
+async def _send_step(writer: StreamWriter, step: Step) -> None:
+    # An HTTP client discards half an event, and takes the broken connection for the watch's end.
+    if step.events and not step.cut:
+        await writer.send(WatchBatch(step.events))

@@ -1,6 +1,6 @@
-"""Plan the faults to inject into a watch's events; the transport carries the plan out. Pure."""
+"""Plan the faults to inject into a watch's events, and carry the plan out."""
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
 import attrs
@@ -10,7 +10,8 @@ from kube_actors._base.frozen import frozen
 from kube_actors.actor import Blob
 from kube_actors.api import BUILTIN, errors
 from kube_actors.apiserver.cache import WatchCache
-from kube_actors.apiserver.faults.injector import INJECTED, metadata_in, subject_of
+from kube_actors.apiserver.faults.injector import metadata_in, subject_of
+from kube_actors.apiserver.faults.responses import INJECTED
 from kube_actors.apiserver.faults.rule_set import ActiveRule, FaultRuleSet, Subject
 from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.target import parse_target
@@ -78,7 +79,25 @@ def plan(book: FaultRuleSet, watch: Subject, events: Sequence[WatchEvent]) -> li
     return [*steps, Step(tuple(ready), held)]
 
 
-def trace_events(
+async def send_events(
+    book: FaultRuleSet,
+    cache: WatchCache,
+    watch: Subject,
+    events: Sequence[WatchEvent],
+    send: Callable[[Step], Awaitable[None]],
+) -> bool:
+    """Send a watch's events through ``send`` with faults injected; return whether it must end."""
+    for step in plan(book, watch, events):
+        if step.held is not None:
+            await step.held.hold()
+        await send(step)
+        _trace(book, cache, watch, () if step.cut else step.events)
+        if step.ends:
+            return True
+    return False
+
+
+def _trace(
     book: FaultRuleSet, cache: WatchCache, watch: Subject, events: Sequence[WatchEvent]
 ) -> None:
     """Report the watch events being sent to the listeners that trace API traffic.

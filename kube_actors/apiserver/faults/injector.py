@@ -1,4 +1,4 @@
-"""Inject faults into HTTP requests and responses.
+"""Inject faults into requests, whether they come over HTTP or from the user's actors.
 
 The injector wraps the reading of the body: after authentication and authorization, and before any
 effect. Faults for the response are remembered until it is ready.
@@ -14,21 +14,19 @@ import orjson
 from kube_actors.api import StatusError, decimal_of, errors
 from kube_actors.api.selectors import parse_label_selector
 from kube_actors.apiserver import protobuf
-from kube_actors.apiserver.asgi_types import Send
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.faults.applicability import is_possible, stale_revision
+from kube_actors.apiserver.faults.responses import INJECTED, ResponseFaults
 from kube_actors.apiserver.faults.rule_set import ActiveRule, FaultRuleSet, Intercepted, Subject
 from kube_actors.apiserver.faults.skew import skewed
-from kube_actors.apiserver.http import HALF_A_HEAD
 from kube_actors.apiserver.objects import decode_token, encode_token
-from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, Request, User, WatchResponse
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, Request, User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target, parse_target
 from kube_actors.faults import FaultRule
 
 BodyReader = Callable[[Request, User, Target], Awaitable[Request]]
 
-INJECTED = "a fault was injected here"
 # Factories, not instances: a raised error keeps its traceback's frames, and so their clusters,
 # alive.
 _STATUSES: Mapping[int, Callable[[str], StatusError]] = {
@@ -40,19 +38,21 @@ _STATUSES: Mapping[int, Callable[[str], StatusError]] = {
 
 
 class Injector:
-    """Injects faults into one HTTP request and its response, and reports it to trace listeners.
+    """Injects faults into one request and its response, and reports it to trace listeners.
 
-    Call ``read_body`` to read the body and apply the faults for the request, then ``answered`` to
-    apply those for the response.
+    Give ``read_body`` to the pipeline, then call ``trace``, and send the result under ``response``.
+    ``rejection`` is the error that a ``status`` rule put in place of the result.
     """
 
-    def __init__(self, book: FaultRuleSet, server: Server, read_body: BodyReader) -> None:
+    def __init__(
+        self, book: FaultRuleSet, server: Server, read_body: BodyReader | None = None
+    ) -> None:
         self._book = book
         self._server = server
         self._read_body = read_body
-        self._lost = False
-        self._cut: Callable[[Send, dict[str, Any]], Awaitable[None]] | None = None
-        self._slow: ActiveRule | None = None
+        self.response = ResponseFaults()
+        self.rejection: StatusError | None = None
+        self.subresource = ""
         self._request_subject: Subject | None = None
         self._request: Request | None = None
         self._as_of = 0
@@ -62,7 +62,9 @@ class Injector:
 
         Raises ``StatusError`` if the injected fault is an error response.
         """
-        self._request = request = await self._read_body(request, user, target)
+        if self._read_body is not None:
+            request = await self._read_body(request, user, target)
+        self._request, self.subresource = request, target.subresource
         if not target.is_resource:
             self._request_subject = subject_of(
                 request, user.name, target, name=target.path, labels=None
@@ -115,7 +117,9 @@ class Injector:
             case "delay":
                 await standing.hold()
             case "status":
-                raise _status(rule, target)
+                self.rejection = _status(rule, target)
+                # A copy: a raised error keeps its traceback, and with it this injector.
+                raise attrs.evolve(self.rejection)
             case "expire-page":
                 _, after = decode_token(request.query.get("continue"))
                 raise errors.expired(
@@ -123,34 +127,21 @@ class Injector:
                     encode_token(0, after),
                 )
             case "lose-request":
-                self._lost = True
+                self.response.cut = "before"
                 raise errors.service_unavailable(INJECTED)
             case "lose-answer":
-                self._lost = True
+                self.response.cut = "before"
             case "cut-answer":
-                self._cut = cut_short
+                self.response.cut = self.response.cut or "body"
             case "cut-head":
-                self._cut = _cut_head
+                self.response.cut = "before" if self.response.cut == "before" else "head"
             case "slow-answer":
-                self._slow = standing
+                self.response.slow = standing
 
-    def answered(self, request: Request, answer: AnyAnswer, send: Send) -> Send:
-        """Return the ASGI ``send`` function, wrapped to slow or cut the response as the rules
-        demand.
-
-        Raises ``ConnectionAbortedError`` if a rule says that the request or response is lost.
-        """
-        if self._book.listeners:
-            self._trace(request, answer)
-        if self._lost:
-            if isinstance(answer, WatchResponse):
-                answer.end()
-            raise ConnectionAbortedError(INJECTED)
-        if self._slow is not None:
-            send = partial(_slowly, self._slow, send)
-        return partial(self._cut, send) if self._cut else send
-
-    def _trace(self, request: Request, answer: AnyAnswer) -> None:
+    def trace(self, request: Request, answer: AnyAnswer) -> None:
+        """Report the request and its response to the listeners that trace API traffic."""
+        if not self._book.listeners:
+            return
         subject = self._request_subject or _refused(self._server, request)
         code, revision = getattr(answer, "status", 200), self._server.cache.revision
         name, version = subject.name, 0
@@ -183,35 +174,6 @@ def metadata_in(body: bytes) -> Mapping[str, Any]:
         return dict(obj.get("metadata") or {})
     except ValueError, TypeError, AttributeError, StatusError:
         return {}
-
-
-async def _slowly(slow: ActiveRule, send: Send, message: dict[str, Any]) -> None:
-    if body := message.get("body"):
-        await send({**message, "body": body[: len(body) // 2], "more_body": True})
-        await slow.hold()
-        message = {**message, "body": body[len(body) // 2 :]}
-    await send(message)
-
-
-async def _cut_head(send: Send, message: dict[str, Any]) -> None:
-    await send(message)
-    # Other ASGI servers reject this message type and close the connection after the headers.
-    await send({"type": HALF_A_HEAD})
-    raise ConnectionAbortedError(INJECTED)
-
-
-async def cut_short(send: Send, message: dict[str, Any]) -> None:
-    """An ASGI ``send`` that truncates a response, as an injected fault.
-
-    It sends the headers and half of the first body chunk, and then aborts the connection.
-    """
-    body = message.get("body", b"")
-    if message["type"] == "http.response.start":
-        await send(message)
-        return
-    if body:
-        await send({**message, "body": body[: len(body) // 2], "more_body": True})
-    raise ConnectionAbortedError(INJECTED)
 
 
 def subject_of(

@@ -138,7 +138,7 @@ def _fits(patterns: tuple[str, ...], text: str) -> bool:
 
 
 class FaultRuleSet:
-    """The fault rules of one cluster's HTTP listeners; ``standing`` holds the active ones.
+    """The fault rules of one cluster's API servers; ``standing`` holds the active ones.
 
     ``now`` is a monotonic clock in seconds. ``listeners`` receive a trace of all traffic.
     """

@@ -19,10 +19,9 @@ from kube_actors.client.kubeconfig import BadKubeconfig, without_password
 from kube_actors.client.messages import STORED, ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.remote.access import Access
 from kube_actors.client.streaming import is_forwarded_header
-from kube_actors.client.transport import status_of
+from kube_actors.client.transport import RETRIES_MAX, USER_AGENT, status_of
 from kube_actors.serialization import trusting
 
-RETRIES_MAX = 10
 _CONNECT_S = 5.0
 _ERROR_BYTES_MAX = 1 << 16
 _PROXY = re.compile(r"/api/v1/(namespaces/[^/]+/(pods|services)|nodes)/[^/]+/proxy/")
@@ -127,7 +126,7 @@ class Transport:
             raise httpx.InvalidURL("its path has a segment '.' or '..'")
         own = {
             b"accept": b"application/json" if request.accept == STORED else request.accept.encode(),
-            b"user-agent": b"kube-actors",
+            b"user-agent": (request.user_agent or USER_AGENT).encode(),
         }
         # Through a proxy subresource the caller gets the body as it was sent.
         if is_proxied(request) or not self._access.config.compression:

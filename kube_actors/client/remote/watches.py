@@ -39,7 +39,8 @@ async def relay_watch(transport: Transport, delivery: Delivery) -> None:
                 raise
         version = await _send_listed(transport, request, delivery)
         kept = (each for each in request.query if each[0] not in _START)
-        request = ApiRequest("GET", request.path, (*kept, ("resourceVersion", version)))
+        query = (*kept, ("resourceVersion", version))
+        request = ApiRequest("GET", request.path, query, user_agent=request.user_agent)
     await _relay(transport, request, delivery, raise_first_error=False)
 
 
@@ -70,7 +71,8 @@ async def _send_listed(transport: Transport, request: ApiRequest, delivery: Deli
     async def page(limit: int, token: str) -> Object:
         paging = (each for each in (("limit", str(limit or "")), ("continue", token)) if each[1])
         try:
-            listing = ApiRequest("GET", request.path, (*selectors, *paging))
+            query = (*selectors, *paging)
+            listing = ApiRequest("GET", request.path, query, user_agent=request.user_agent)
             async with transport.open(listing, delivery) as response:
                 return with_item_types(orjson.loads(await response.aread()))
         except ApiRefused as refused:

@@ -3,6 +3,7 @@
 They use the same messages as sessions between the apiserver and a kubelet.
 """
 
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 import anyio
@@ -12,6 +13,9 @@ from kube_actors.actor import Blob, Delivery
 from kube_actors.apiserver.endpoints.streaming.commands import relay_output
 from kube_actors.apiserver.request import SessionResponse, StreamingSession
 from kube_actors.client import ApiRefused, ApiResponse, SessionOpened, SessionOutput, SessionSize
+
+SendItem = Callable[[object], Awaitable[None]]
+"""Sends one message of a stream to the calling actor."""
 
 
 class ChannelSessions:
@@ -23,21 +27,22 @@ class ChannelSessions:
     def __init__(self) -> None:
         self._held: dict[tuple[str, int], StreamingSession] = {}
 
-    async def hold(self, answer: SessionResponse, delivery: Delivery, number: int) -> None:
+    async def hold(
+        self, answer: SessionResponse, delivery: Delivery, number: int, send: SendItem
+    ) -> None:
         """Run a session for the calling actor until it ends or the caller leaves.
 
-        The caller is sent the session's ID (``number``), then its output, then its final
+        ``send`` gives the caller the session's ID (``number``), then its output, then its final
         ``Status``. Raises ``StatusError``.
         """
 
         async def tell() -> None:
-            writer = delivery.open()
             with suppress(anyio.BrokenResourceError):
-                await writer.send(SessionOpened(number))
+                await send(SessionOpened(number))
                 status = await relay_output(
-                    talk, lambda name, data: writer.send(SessionOutput(name, Blob(data)))
+                    talk, lambda name, data: send(SessionOutput(name, Blob(data)))
                 )
-                await writer.send(ApiResponse(200, Blob(orjson.dumps(status))))
+                await send(ApiResponse(200, Blob(orjson.dumps(status))))
             tasks.cancel_scope.cancel()
 
         opening = answer.dial(str(answer.ports[0])) if answer.dial else answer.talk

@@ -16,7 +16,7 @@ from attrs import Factory, define, evolve, field
 from kube_actors._base.frozen import frozen
 from kube_actors.actor import Actor, Address, Child, Supervisor
 from kube_actors.api import Object
-from kube_actors.client import Client
+from kube_actors.client import USER_AGENT, Client
 from kube_actors.node.env import expand_all
 from kube_actors.node.images import Catalogue, Image, PythonImage, split_name
 from kube_actors.node.runtimes.programs.asgi import HttpServer
@@ -367,6 +367,13 @@ class ProgramRuntime(SimulatedRuntime):
         assert sandbox.host is not None
         sockets = Sockets(sandbox.host)
         groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
+        client = Client(
+            actor,
+            self._programs.apiservers,
+            user=f"system:serviceaccount:{namespace}:{account}",
+            groups=(*groups, "system:authenticated"),
+        ).logging_warnings()
+        client.transport.user_agent = USER_AGENT
         return Container(
             name=config.name,
             pod=metadata["name"],
@@ -376,12 +383,7 @@ class ProgramRuntime(SimulatedRuntime):
             env=env,
             files=Files(files, self._clock),
             http=HttpClient.over(sockets.connect),
-            client=Client(
-                actor,
-                self._programs.apiservers,
-                user=f"system:serviceaccount:{namespace}:{account}",
-                groups=(*groups, "system:authenticated"),
-            ).logging_warnings(),
+            client=client,
             random=Random(actor.random.getrandbits(64)),
             write_log=partial(self._write_log, run),
             sockets=sockets,
