@@ -14,7 +14,7 @@ from kube_actors._base.lazy import lazy_exports
 
 if TYPE_CHECKING:
     from kube_actors.client import messages
-    from kube_actors.client.apply import APPLY_MANAGER, apply_all, objects_of, read_manifest
+    from kube_actors.client.apply import APPLY_MANAGER, apply_all
     from kube_actors.client.client import Client
     from kube_actors.client.conditions import Predicate, parse_condition, pod_unready_reason
     from kube_actors.client.election import ElectionTimes, LazyLeases, LeaderElector, Renewal
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from kube_actors.client.event_recorder import EventRecorder
     from kube_actors.client.informer import CacheEntry, Informer
     from kube_actors.client.jobs import JobResult
+    from kube_actors.client.manifests import objects_of, read_manifest
     from kube_actors.client.messages import (
         STORED,
         AddressAssigned,
@@ -51,7 +52,6 @@ if TYPE_CHECKING:
         OpenSession,
         PodHandle,
         PodStream,
-        PodStreaming,
         ProxyResponse,
         SessionEnded,
         SessionInput,
@@ -62,7 +62,8 @@ if TYPE_CHECKING:
     )
     from kube_actors.client.targets import ObjectTarget, find_target, split_target
     from kube_actors.client.transport import REQUEST_MEANINGS, FailoverTransport, status_of
-    from kube_actors.client.waiting import Conditions, accepts_condition_after_name, wait_for
+    from kube_actors.client.waiting import Conditions, read_wait, wait_for
+    from kube_actors.client.warning_events import describe_warnings
     from kube_actors.client.watch import INITIAL_EVENTS_END, Event, Watch
     from kube_actors.client.work_queue import QUEUE_MEANINGS, WorkQueue
 else:
@@ -70,12 +71,7 @@ else:
         __name__,
         {
             "kube_actors.client": ["messages"],
-            "kube_actors.client.apply": [
-                "apply_all",
-                "objects_of",
-                "read_manifest",
-                "APPLY_MANAGER",
-            ],
+            "kube_actors.client.apply": ["apply_all", "APPLY_MANAGER"],
             "kube_actors.client.client": ["Client"],
             "kube_actors.client.conditions": ["Predicate", "parse_condition", "pod_unready_reason"],
             "kube_actors.client.election": [
@@ -88,6 +84,7 @@ else:
             "kube_actors.client.event_recorder": ["EventRecorder"],
             "kube_actors.client.informer": ["CacheEntry", "Informer"],
             "kube_actors.client.jobs": ["JobResult"],
+            "kube_actors.client.manifests": ["objects_of", "read_manifest"],
             "kube_actors.client.messages": [
                 "STORED",
                 "AddressAssigned",
@@ -117,7 +114,6 @@ else:
                 "OpenSession",
                 "PodHandle",
                 "PodStream",
-                "PodStreaming",
                 "ProxyResponse",
                 "SessionEnded",
                 "SessionInput",
@@ -128,11 +124,8 @@ else:
             ],
             "kube_actors.client.targets": ["ObjectTarget", "find_target", "split_target"],
             "kube_actors.client.transport": ["FailoverTransport", "status_of", "REQUEST_MEANINGS"],
-            "kube_actors.client.waiting": [
-                "Conditions",
-                "accepts_condition_after_name",
-                "wait_for",
-            ],
+            "kube_actors.client.waiting": ["Conditions", "read_wait", "wait_for"],
+            "kube_actors.client.warning_events": ["describe_warnings"],
             "kube_actors.client.watch": ["INITIAL_EVENTS_END", "Event", "Watch"],
             "kube_actors.client.work_queue": ["WorkQueue", "QUEUE_MEANINGS"],
         },

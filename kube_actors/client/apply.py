@@ -4,120 +4,46 @@ The server merges each object into the live one and removes the fields that this
 sets. Unknown fields are rejected, not dropped.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from functools import partial
-from pathlib import Path
 from typing import Any
 
 import anyio
 import attrs
-import orjson
 
-from kube_actors.actor.loop import run_in_thread_or_inline, work_takes_time
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
-from kube_actors.api.manifest import (
-    MANIFEST_SUFFIXES,
-    ManifestObject,
-    dump_json,
-    flatten_manifest,
-    load_manifest,
-    malformed,
-    parse_manifest,
-)
-from kube_actors.api.resource_classes import Model, has_other_status, is_resource, to_object
+from kube_actors.api.manifest import ManifestObject
+from kube_actors.api.resource_classes import from_invalid_object, has_other_status, is_resource
 from kube_actors.client.errors import NoResponse
 from kube_actors.client.instances import adopt_fields, kept_fields
+from kube_actors.client.manifests import Manifests, load
 from kube_actors.client.verbs import Verbs
-from kube_actors.serialization import has_suffix
-
-Manifest = Object | Model | ManifestObject | str | Path
 
 _ESTABLISH_ATTEMPTS, _ESTABLISH_POLL_S = 300, 0.1
 """Long enough for another master to take over the controller that establishes CRDs."""
 APPLY_MANAGER = "kube-actors"
 
 
-def objects_of(manifest: Object | Sequence[Object] | str | Path) -> list[Object]:
-    """Return the objects of a manifest; raises ``MalformedManifest``, ``OSError`` or TypeError.
-
-    Files and strings without any object are malformed; an empty sequence is not.
-    """
-    return [each.value for each in read_manifest(manifest)]
-
-
-def read_manifest(manifest: Any) -> list[ManifestObject]:
-    """Parse a manifest into its objects, each with the file and line that it came from.
-
-    The manifest may be objects, YAML or JSON text, or paths. The result can be passed to ``apply``.
-    """
-    parts = list(_parts(manifest))
-    objects = [each for part in parts for each in _read(part)]
-    if not objects and any(isinstance(part, str | Path) for part in parts):
-        names = ", ".join(str(part) for part in parts if isinstance(part, Path))
-        raise malformed(f"{names or 'the manifest'}: no objects to apply")
-    return objects
-
-
-def _parts(manifest: Any) -> Iterator[Manifest]:
-    if isinstance(manifest, str):
-        # No object can be written without a colon.
-        is_name = has_suffix(manifest, MANIFEST_SUFFIXES) or ":" not in manifest
-        yield Path(manifest) if manifest and "\n" not in manifest and is_name else manifest
-    elif isinstance(manifest, dict | Path | ManifestObject) or is_resource(manifest):
-        yield manifest
-    elif isinstance(manifest, Iterable) and not isinstance(manifest, memoryview | bytes):
-        for each in manifest:
-            yield from _parts(each)
-    else:
-        raise TypeError(
-            "a manifest must be an object, a list of objects, YAML or JSON text, or a path, not "
-            f"{manifest!r}"
-        )
-
-
-def _read(part: Manifest) -> list[ManifestObject]:
-    if isinstance(part, ManifestObject):
-        return [part]
-    if isinstance(part, Path):
-        return load_manifest(part)
-    if isinstance(part, str):
-        return [each for obj in parse_manifest(part) for each in flatten_manifest(obj)]
-    data = part if isinstance(part, dict) else to_object(part)
-    try:
-        objects = flatten_manifest(orjson.loads(dump_json(data)))
-    except TypeError as error:
-        raise TypeError(f"a manifest must be JSON-serializable: {error}") from None
-    if data is not part and len(objects) == 1:
-        objects[0].instance = part
-    return objects
-
-
 async def apply_all(
     client: Verbs,
-    manifest: Manifest | Iterable[Manifest | Iterable[Any]],
+    manifest: Manifests,
     namespace: str | None,
     *,
     force: bool = True,
     rejects_others: bool = False,
-) -> list[Object]:
+) -> list[Any]:
     """Apply the objects in order, stopping at the first failure without rolling back.
 
     Errors for objects from a file start with the file and line. With ``rejects_others``, nothing is
     applied if an object names another namespace than ``namespace``.
     """
-    if isinstance(manifest, str | Path) and work_takes_time():
-        # Importing PyYAML, or parsing a long file, would hold the host's loop.
-        objects = await run_in_thread_or_inline(partial(read_manifest, manifest))
-    else:
-        objects = read_manifest(manifest)
+    objects = await load(manifest)
     if namespace and rejects_others:
         for each in objects:
             await _check_namespace(client, each, namespace)
     applied = []
     for each in objects:
         try:
-            applied.append(await _apply(client, each, namespace, force))
+            stored = await _apply(client, each, namespace, force)
         except NoResponse:
             raise
         except StatusError as error:
@@ -128,6 +54,9 @@ async def apply_all(
             if location := each.location():
                 error.args = (f"{location}: {error}",)
             raise
+        # The write has happened, so another manager's invalid value must not make the call fail.
+        cls = None if each.instance is None else type(each.instance)
+        applied.append(from_invalid_object(cls, stored))
     return applied
 
 
@@ -150,7 +79,7 @@ async def _check_namespace(client: Verbs, source: ManifestObject, namespace: str
 async def _apply(
     client: Verbs, source: ManifestObject, namespace: str | None, force: bool
 ) -> Object:
-    obj, instance = source.value, source.instance
+    obj, instance = source.value, source.instance if is_resource(source.instance) else None
     kind = await _served_kind(client, obj)
     metadata = dict(obj.get("metadata") or {})
     place = None

@@ -4,34 +4,32 @@ It adds pod subresources, ``apply`` and ``wait_for`` to the basic verbs. See ``V
 """
 
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 from typing import Any, Literal, Self, TypeVar, overload
 
+import attrs
+
 from kube_actors.actor import Actor, Address, Metrics
-from kube_actors.api import BUILTIN, Kind, Kinds, Object
-from kube_actors.api.resource_classes import from_object
-from kube_actors.client.apply import Manifest, apply_all
+from kube_actors.api import BUILTIN, Kind, Kinds, Object, StatusError
+from kube_actors.api.resource_classes import Model, from_object
+from kube_actors.client.apply import apply_all
 from kube_actors.client.jobs import Jobs
-from kube_actors.client.paths import object_path
+from kube_actors.client.manifests import Manifests
 from kube_actors.client.servers import ServerList
 from kube_actors.client.streaming import PodHandle
-from kube_actors.client.targets import split_target
+from kube_actors.client.targets import namespace_of, split_target
 from kube_actors.client.transport import FailoverTransport
-from kube_actors.client.verbs import Verbs, delete_options
-from kube_actors.client.waiting import (
-    Conditions,
-    Written,
-    accepts_condition_after_name,
-    wait_for,
-    wait_for_instance,
-)
+from kube_actors.client.verbs import delete_options
+from kube_actors.client.waiting import Conditions, read_wait, wait_for
 from kube_actors.client.warning_log import WarningLog
 from kube_actors.serialization import Duration, checked
 
 T = TypeVar("T")
+M = TypeVar("M", bound=Model)
 Objects = list[Object]
 
 
-class Client(Verbs, Jobs):
+class Client(Jobs):
     """A Kubernetes API client for one user, with failover between API servers.
 
     A failed request raises ``StatusError``. If no server responded, it is a ``NoResponse``, which
@@ -67,10 +65,6 @@ class Client(Verbs, Jobs):
             actor, addresses, user, tuple(groups), metrics=metrics
         )
         super().__init__(transport, kinds, namespace)
-
-    @property
-    def _api(self) -> Verbs:
-        return self
 
     @checked
     def with_timeouts(self, *, attempt_s: float, retry_s: float = 0.0) -> "Client":
@@ -110,12 +104,12 @@ class Client(Verbs, Jobs):
 
         The name may be a target, such as ``pod/shop/web``. The namespace defaults to the client's.
         """
-        own = ""
-        if "/" in name:
-            kind, own, name, _ = split_target(name)
+        if "/" in (target := name):
+            kind, own, name, _ = split_target(target)
             if kind.lower() not in ("po", "pod", "pods"):
                 raise ValueError(f"name takes NAME, pod/NAME or pod/NAMESPACE/NAME, not a {kind}")
-        return PodHandle(self, name, own or namespace or self.namespace)
+            namespace = namespace_of(target, own, namespace)
+        return PodHandle(self, name, namespace or self.namespace)
 
     @overload
     async def items(
@@ -151,59 +145,94 @@ class Client(Verbs, Jobs):
         return [from_object(kind, obj) for obj in found["items"]]
 
     @checked
-    async def bind(self, namespace: str, pod: str, node: str, *, uid: str = "") -> Object:
-        """Bind a pod to a node.
+    async def bind(
+        self, name: str, node: str, *, namespace: str | None = None, uid: str = ""
+    ) -> Object:
+        """Bind a pod to a node. ``name`` and ``namespace`` are as in ``pod``.
 
         Raises:
             StatusError: 409 if the pod is already bound, or its UID is not ``uid``.
         """
-        meta = {"name": pod, "namespace": namespace, **({"uid": uid} if uid else {})}
+        pod = self.pod(name, namespace)
+        meta = {"name": pod.name, "namespace": pod.namespace, **({"uid": uid} if uid else {})}
         target = {"apiVersion": "v1", "kind": "Node", "name": node}
         binding = {"apiVersion": "v1", "kind": "Binding", "metadata": meta, "target": target}
-        path = object_path(BUILTIN.find("pods"), namespace, pod, "binding")
-        return await self._send("POST", path, binding)
+        return await self._send("POST", pod._path("binding"), binding)
 
     @checked
     async def evict(
-        self, namespace: str, pod: str, *, grace_period_s: int | None = None, uid: str | None = None
+        self,
+        name: str,
+        *,
+        namespace: str | None = None,
+        grace_period_s: int | None = None,
+        uid: str | None = None,
     ) -> Object:
         """Evict a pod through the Eviction API.
 
         Args:
-            namespace: The pod's namespace.
-            pod: The pod's name.
+            name: The pod's name, or a target such as ``pod/shop/web``.
+            namespace: Defaults to the client's.
             grace_period_s: Overrides the pod's termination grace period.
             uid: Evict only if the pod has this UID.
 
         Raises:
             StatusError: 429 if a PodDisruptionBudget forbids it now.
         """
-        eviction: Object = {
-            "apiVersion": "policy/v1",
-            "kind": "Eviction",
-            "metadata": {"name": pod, "namespace": namespace},
-        }
+        pod = self.pod(name, namespace)
+        meta = {"name": pod.name, "namespace": pod.namespace}
+        eviction: Object = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": meta}
         if grace_period_s is not None or uid:
             eviction["deleteOptions"] = delete_options(grace_period_s, None, uid, None)
-        path = object_path(BUILTIN.find("pods"), namespace, pod, "eviction")
-        return await self._send("POST", path, eviction)
+        return await self._send("POST", pod._path("eviction"), eviction)
 
-    @checked
+    @overload
     async def scale(
         self, kind: Kind | str, name: str, replicas: int, namespace: str | None = None
-    ) -> Object:
-        """Set the desired number of replicas and return the ``Scale`` object."""
-        patch = {"spec": {"replicas": replicas}}
-        return await self.patch(kind, name, patch, namespace, subresource="scale")
-
+    ) -> Object: ...
+    @overload
+    async def scale(
+        self, kind: type[T], name: str, replicas: int, namespace: str | None = None
+    ) -> T: ...
     @checked
+    async def scale(
+        self, kind: Kind | str | type, name: str, replicas: int, namespace: str | None = None
+    ) -> Any:
+        """Set the desired number of replicas. Return the ``Scale``, or for a class the instance.
+
+        Raises:
+            StatusError: 404 if the object does not exist, or its kind cannot be scaled.
+        """
+        found, patch = await self._kind(kind), {"spec": {"replicas": replicas}}
+        try:
+            scale = await self.patch(found, name, patch, namespace, subresource="scale")
+        except StatusError as error:
+            if error.code != 404 or "scale" in found.subresources:
+                raise
+            problem = f"{found.plural} have no scale subresource: use patch"
+            raise attrs.evolve(error, message=problem) from None
+        return await self.get(kind, name, namespace) if isinstance(kind, type) else scale
+
+    @overload
     async def apply(
         self,
-        manifest: Manifest | Iterable[Manifest | Iterable[Any]],
+        manifest: Object | str | Path | Iterable[Object | Path],
         *,
         namespace: str | None = None,
         force: bool = True,
-    ) -> Objects:
+    ) -> Objects: ...
+    @overload
+    async def apply(
+        self, manifest: M, *, namespace: str | None = None, force: bool = True
+    ) -> list[M]: ...
+    @overload
+    async def apply(
+        self, manifest: Manifests, *, namespace: str | None = None, force: bool = True
+    ) -> list[Any]: ...
+    @checked
+    async def apply(
+        self, manifest: Manifests, *, namespace: str | None = None, force: bool = True
+    ) -> list[Any]:
         """Apply a manifest, like ``kubectl apply --server-side``.
 
         Fields dropped from the manifest since the last apply are removed unless another manager
@@ -212,13 +241,13 @@ class Client(Verbs, Jobs):
 
         Args:
             manifest: An object, a list of objects, a multi-document YAML or JSON string, or the
-                path of a file or directory. An object may be a ``custom_resource`` instance.
+                path of a file or directory. An object may be an instance of a resource class.
             namespace: For the objects that name none; defaults to the client's. As with
                 ``kubectl apply -n``, no object may name another.
             force: Take over fields that other managers own. If False, a conflict is a 409.
 
         Returns:
-            The applied objects.
+            The applied objects: an instance for each instance, and else a dict.
 
         Raises:
             MalformedManifest: The manifest cannot be parsed.
@@ -230,70 +259,68 @@ class Client(Verbs, Jobs):
     @overload
     async def wait_for(
         self,
-        target: str,
-        condition: Written | Sequence[Written] = "",
+        target: Kind | str,
+        name: Conditions[Object] = "",
+        condition: Conditions[Object] | None = None,
+        namespace: str | None = None,
         *,
         timeout_s: Duration | None = 30.0,
-        namespace: str | None = None,
     ) -> Object | None: ...
     @overload
     async def wait_for(
         self,
-        kind: type[T],
+        target: type[T],
         name: str,
-        /,
         condition: Literal["delete"],
+        namespace: str | None = None,
         *,
         timeout_s: Duration | None = 30.0,
-        namespace: str | None = None,
     ) -> None: ...
     @overload
     async def wait_for(
         self,
-        kind: type[T],
-        name: str,
-        /,
-        condition: Conditions[T] = "",
+        target: type[T],
+        name: Conditions[T] = "",
+        condition: Conditions[T] | None = None,
+        namespace: str | None = None,
         *,
         timeout_s: Duration | None = 30.0,
-        namespace: str | None = None,
     ) -> T: ...
-    @accepts_condition_after_name  # type: ignore[misc]
     @checked
     async def wait_for(
         self,
-        target: str | type,
-        condition: Written | Sequence[Written] = "",
-        instance_condition: Conditions[Any] = "",
+        target: Kind | str | type,
+        name: Conditions[Any] = "",
+        condition: Conditions[Any] | None = None,
+        namespace: str | None = None,
         *,
         timeout_s: Duration | None = 30.0,
-        namespace: str | None = None,
     ) -> Any:
         """Wait until an object meets a condition, like ``kubectl wait``.
 
-        ``wait_for(Backup, "nightly", condition)`` takes a ``custom_resource`` class and a name. It
-        returns an instance, and a function as the condition is called with instances.
+        Write ``wait_for("pods", "web", "Ready")``, or with a target ``wait_for("pod/web",
+        "Ready")``. For a resource class, it returns an instance and calls functions with instances.
 
         Args:
-            target: One object (``deployment/web``, ``pod/shop/web``), or several, which must all
-                meet it: ``pods``, ``pod/web-*``, ``pod[app=web]``. At least one must exist.
+            target: A kind, as in ``get``. If no name follows: one object (``deployment/web``,
+                ``pod/shop/web``), or several, which must all meet the condition: a kind,
+                ``pod/web-*``, ``pod[app=web]``. At least one must exist.
+            name: The object's name. After a target, the condition takes this place.
             condition: A condition type or phase (``Available``, ``Running``), ``Type=Status``,
                 "create", "delete", ``jsonpath={.path}=value``, a CEL expression over ``object``,
                 or a plain function of the object. Several are awaited in order.
-            instance_condition: The condition after a class and a name, also called ``condition``.
-            timeout_s: How long to wait; 0 checks once, and None waits for ever.
             namespace: For a target that names none; defaults to the client's.
+            timeout_s: How long to wait; 0 checks once, and None waits for ever.
 
         Returns:
             The object, or one of them; None if it is deleted.
 
         Raises:
             ValueError: The target or a condition is malformed.
-            TimeoutError: Time ran out; the message describes the object's state.
+            TimeoutError: Time ran out; the message describes the object's state, and quotes the
+                latest Warning Events of the object and of what it owns.
             StatusError: The object may not be watched.
         """
-        if isinstance(target, str) and not instance_condition:
-            return await wait_for(self, target, condition, timeout_s=timeout_s, namespace=namespace)
-        return await wait_for_instance(
-            self, target, condition, instance_condition, timeout_s=timeout_s, namespace=namespace
-        )
+        text, conditions = read_wait(target, name, condition)
+        found = await wait_for(self, text, conditions, timeout_s=timeout_s, namespace=namespace)
+        return found and from_object(target, found)

@@ -46,7 +46,7 @@ class JobResult:
 
 
 class Jobs(PodStreaming):
-    """Mixin with the methods that run Jobs."""
+    """The client's methods that run Jobs."""
 
     @checked
     async def run_job(
@@ -80,7 +80,7 @@ class Jobs(PodStreaming):
 
         async def create() -> None:
             job = _single_run(image, command, env or {}, namespace)
-            created.append(await self._api.create(job))
+            created.append(await self.create(job))
 
         try:
             await run_shielded(create, _REMOVE_S)
@@ -108,7 +108,7 @@ class Jobs(PodStreaming):
         has_ended = Condition("its end", lambda job: job is None or _ending(job) is not None)
         try:
             job = await wait_for(
-                self._api, f"job/{name}", has_ended, timeout_s=timeout_s, namespace=namespace
+                self, f"job/{name}", has_ended, timeout_s=timeout_s, namespace=namespace
             )
         except TimeoutError as error:
             raise TimeoutError(f"{error}{await self._progress(name, namespace)}") from None
@@ -132,15 +132,15 @@ class Jobs(PodStreaming):
         problem = "; ".join(filter(None, (*problems, gap)))
         return JobResult(succeeded, ended["exitCode"], log, problem)
 
-    async def _pods_of(self, job: Object) -> list[Object]:
+    async def _pods_of(self, job: Object) -> Sequence[Object]:
         metadata, labels = job["metadata"], job["spec"]["selector"].get("matchLabels", {})
         selector = ",".join(map("=".join, labels.items()))
-        pods = await self._api.list_all("pods", metadata["namespace"], label_selector=selector)
+        pods = await self.list_all("pods", metadata["namespace"], label_selector=selector)
         return [pod for pod in pods["items"] if _is_owned(pod, metadata["uid"])]
 
     async def _whole_log(self, pod: Object, container: str) -> tuple[str, str]:
         """Return a container's log, and the reason if the log may be incomplete."""
-        attempts, handle = 0, PodHandle(self._api, pod["name"], pod["namespace"])
+        attempts, handle = 0, PodHandle(self, pod["name"], pod["namespace"])
         while True:
             try:
                 log = await handle.logs(container=container)
@@ -156,21 +156,15 @@ class Jobs(PodStreaming):
         return log, "the log may lack its start: a node keeps only the end" if is_long else ""
 
     async def _progress(self, name: str, namespace: str | None) -> str:
-        """Describe an unfinished Job by its warnings, and by the last output of its pods."""
-        parts = []
+        """Describe an unfinished Job by the last output of its pods."""
         with suppress(StatusError, ActorError), anyio.move_on_after(_REMOVE_S):
-            job = await self._api.get("jobs", name, namespace)
-            place, uid = job["metadata"]["namespace"], job["metadata"]["uid"]
-            warnings = f"involvedObject.uid={uid},type=Warning"
-            events = await self._api.list_all("events", place, field_selector=warnings)
-            parts += [f"; {event['message']}" for event in events["items"][-1:]]
+            job = await self.get("jobs", name, namespace)
             for pod in await self._pods_of(job):
                 if pod["status"].get("phase") == "Running":
-                    pod_name = pod["metadata"]["name"]
-                    tail = await PodHandle(self._api, pod_name, place).logs(tail_lines=_TAIL_LINES)
-                    parts.append(f"; the log of the running pod {pod_name} ends with {tail!r}")
-                    break
-        return "".join(parts)
+                    handle = PodHandle(self, pod["metadata"]["name"], pod["metadata"]["namespace"])
+                    tail = await handle.logs(tail_lines=_TAIL_LINES)
+                    return f"; the log of the running pod {handle.name} ends with {tail!r}"
+        return ""
 
     async def _wait_unless_stuck(self, job: Object, timeout_s: Duration | None) -> JobResult:
         """Wait for a Job's result, but raise StatusError as soon as its image proves missing."""
@@ -179,7 +173,7 @@ class Jobs(PodStreaming):
         async def fail_when_stuck() -> None:
             is_stuck = Condition("a missing image", lambda pod: bool(pod and _lacks_image(pod)))
             pods = f"pod[{_OWNER_LABEL}={job['uid']}]"
-            pod = await wait_for(self._api, pods, is_stuck, timeout_s=None, namespace=namespace)
+            pod = await wait_for(self, pods, is_stuck, timeout_s=None, namespace=namespace)
             raise errors.bad_request(f"job {name} does not start: {pod_unready_reason(pod or {})}")
 
         try:
@@ -193,7 +187,7 @@ class Jobs(PodStreaming):
 
     async def _remove(self, job: Object) -> None:
         with suppress(StatusError, ActorError):
-            await self._api.delete(
+            await self.delete(
                 "jobs", job["name"], job["namespace"], propagation="Background", uid=job["uid"]
             )
 

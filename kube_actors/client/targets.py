@@ -102,6 +102,13 @@ def split_target(text: str) -> tuple[str, str, str, str]:
     return kind, namespace, name, found["labels"] or ""
 
 
+def namespace_of(text: str, own: str, given: str | None) -> str | None:
+    """Return a target's own namespace, or else the given one. Raises ValueError if they differ."""
+    if own and given and own != given:
+        raise ValueError(f"the target {text!r} is not in namespace={given!r}: give only one")
+    return own or given
+
+
 async def find_target(
     client: Verbs, text: str, namespace: str | None, default: str, *, is_absent: bool = False
 ) -> ObjectTarget:
@@ -126,9 +133,7 @@ async def find_target(
         raise ValueError(f"the target {text!r} names nothing: it has a blank, comma or capital")
     if own and is_absent and not _is_glob(own):
         await _check_namespace(client, text, own, name)
-    if own and namespace and own != namespace:
-        raise ValueError(f"the target {text!r} is not in namespace={namespace!r}: give only one")
-    place = own or namespace or ("*" if labels and not name else default)
+    place = namespace_of(text, own, namespace) or ("*" if labels and not name else default)
     try:
         selector = parse_label_selector(labels) if labels else None
     except StatusError as error:

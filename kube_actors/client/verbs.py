@@ -1,7 +1,8 @@
 """The API verbs for objects of any kind: get, list, watch, create, update, patch, delete.
 
-A ``kind`` is a ``Kind`` or any name that kubectl accepts, or a ``custom_resource`` class, for which
-``get`` and ``list`` return instances. Server errors raise ``StatusError``.
+A ``kind`` is a ``Kind`` or any name that kubectl accepts, or a resource class: one that is
+declared with ``custom_resource``, or a model of the official client. With a class or one of its
+instances, a verb returns instances. Server errors raise ``StatusError``.
 ``ActorError`` means that no server responded, or that the outcome of a write is unknown.
 """
 
@@ -9,7 +10,8 @@ import builtins
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Literal, TypeVar, cast, overload
+from pathlib import Path
+from typing import Any, Literal, TypedDict, TypeVar, Unpack, overload
 
 import anyio
 import orjson
@@ -17,17 +19,17 @@ import orjson
 from kube_actors._base.near_miss import did_you_mean
 from kube_actors.actor import Actor, Blob
 from kube_actors.api import Kind, Kinds, Object, Propagation, StatusError, UnknownKind
-from kube_actors.api.manifest import dump_json
 from kube_actors.api.resource_classes import (
     Model,
     from_object,
     has_other_status,
+    is_official,
     is_resource,
     resource_name,
-    to_object,
     with_generated_fields,
 )
 from kube_actors.client.discovery import discover
+from kube_actors.client.manifests import json_of, one_object, patch_data
 from kube_actors.client.messages import ApiRequest, ApiResponse
 from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
 from kube_actors.client.paths import object_path, path_of
@@ -53,6 +55,27 @@ _NOT_YAML = re.compile(r"[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 _NONE: frozenset[str] = frozenset()
 _SERVED_ATTEMPTS, _SERVED_POLL_S = 50, 0.1
 Query = tuple[tuple[str, str], ...]
+
+
+class _Patching(TypedDict, total=False):
+    type: PatchType
+    subresource: str
+    dry_run: bool
+    manager: str
+    force: bool
+    validation: FieldValidation
+
+
+class _Watching(TypedDict, total=False):
+    resource_version: str
+    label_selector: str
+    field_selector: str
+    bookmarks: bool
+    initial_events: bool
+    timeout_s: int
+    credit: int
+    accept: str
+    with_fields: Sequence[str]
 
 
 def query_of(**options: str | int | bool | None) -> Query:
@@ -128,15 +151,15 @@ class Verbs:
         return namespace or own or self.namespace
 
     @checked
-    async def kind_of(self, obj: Mapping[str, Any]) -> Kind:
-        """Return the kind of ``obj``.
+    async def kind_of(self, obj: Mapping[str, Any] | Model | str | Path) -> Kind:
+        """Return the kind of an object, which has any form that ``create`` takes.
 
         Raises:
             UnknownKind: The server does not serve it.
-            TypeError: ``obj`` or its metadata is not a mapping.
+            TypeError: ``obj`` is not a manifest, or its metadata is not a mapping.
             ValueError: ``apiVersion`` or ``kind`` is missing.
         """
-        return await self._kind_of(obj)
+        return await self._kind_of(await one_object(obj))
 
     async def _kind_of(self, obj: Mapping[str, Any]) -> Kind:
         for field in ("apiVersion", "kind"):
@@ -176,11 +199,7 @@ class Verbs:
         query: Query = (),
         content_type: str = "application/json",
     ) -> Object:
-        try:
-            text = dump_json(body)
-        except TypeError as error:
-            name = "patch" if method == "PATCH" else "object"
-            raise TypeError(f"the {name} must be JSON-serializable: {error}") from None
+        text = json_of(body, "the patch" if method == "PATCH" else "the object")
         if content_type == _PATCH_TYPES["apply"] and (not text.isascii() or b"\x7f" in text):
             text = _NOT_YAML.sub(lambda found: f"\\u{ord(found[0]):04x}", text.decode()).encode()
         answer: Object = await self._call(ApiRequest(method, path, query, content_type, Blob(text)))
@@ -240,10 +259,11 @@ class Verbs:
         subresource: str = "",
         resource_version: str = "",
     ) -> Any:
-        """Return one object: a dict, or an instance if ``kind`` is a ``custom_resource`` class.
+        """Return one object: a dict, or an instance if ``kind`` is a resource class.
 
         Args:
-            kind: A ``Kind``, or a name such as "pods".
+            kind: A name such as "pods", a ``Kind``, or a resource class: one that is declared with
+                ``custom_resource``, or a model of the official client, such as ``V1Pod``.
             name: The object's name.
             namespace: Defaults to the client's.
             subresource: A subresource to read, such as "scale".
@@ -256,7 +276,7 @@ class Verbs:
         found = await self._kind(kind)
         path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(resourceVersion=resource_version)
-        return from_object(kind, await self._call(ApiRequest("GET", path, query)))
+        return _typed(kind, await self._call(ApiRequest("GET", path, query)), subresource)
 
     @overload
     async def list(
@@ -295,7 +315,7 @@ class Verbs:
         """List objects.
 
         Args:
-            kind: A ``Kind``, or a name such as "pods".
+            kind: As in ``get``.
             namespace: None means all namespaces.
             label_selector: A selector string such as "app=web".
             field_selector: A selector string such as "spec.nodeName=node-1".
@@ -304,8 +324,8 @@ class Verbs:
             continue_: The continue token of the previous page.
 
         Returns:
-            The List object, with the objects in ``items``. If ``kind`` is a ``custom_resource``
-            class, a Python list of its instances.
+            The List object, with the objects in ``items``. If ``kind`` is a resource class, a
+            Python list of its instances.
 
         Raises:
             ValueError: The class rejects an object, or was given with ``limit`` or ``continue_``.
@@ -354,7 +374,7 @@ class Verbs:
     @overload
     async def create(
         self,
-        obj: Object,
+        obj: Object | str | Path,
         *,
         namespace: str | None = None,
         dry_run: bool = False,
@@ -372,7 +392,7 @@ class Verbs:
     @checked
     async def create(
         self,
-        obj: Object | Model,
+        obj: Object | Model | str | Path,
         *,
         namespace: str | None = None,
         dry_run: bool = False,
@@ -381,22 +401,32 @@ class Verbs:
         """Create an object and return it as stored.
 
         Args:
-            obj: A dict, or a ``custom_resource`` instance, for which an instance is returned.
+            obj: A dict; YAML or JSON with one object, as a string or a file; or an instance of a
+                resource class, for which an instance is returned.
             namespace: Defaults to the object's, then to the client's.
             dry_run: Validate without persisting.
             validation: Unknown fields are dropped, or rejected with a 400 if this is "Strict".
         """
-        data = _data_of(obj)
-        kind = await (self._kind_of(data) if data is obj else self._kind(type(obj)))
-        path = path_of(kind, self._place(kind, namespace, data))
-        return await self._write("POST", path, obj, data, _writing(dry_run, validation))
+        return await self._write("POST", obj, namespace, "", _writing(dry_run, validation))
 
-    async def _write(self, method: str, path: str, obj: object, data: Object, query: Query) -> Any:
-        if data is obj:
-            return await self._send_manifest(method, path, data, query)
+    async def _write(
+        self, method: str, obj: object, namespace: str | None, subresource: str, query: Query
+    ) -> Any:
+        data = await one_object(obj)
+        is_custom = data is not obj and is_resource(obj)
+        kind = await (self._kind(type(obj)) if is_custom else self._kind_of(data))
+        place = self._place(kind, namespace, data)
+        if method == "POST":
+            path = path_of(kind, place)
+        else:
+            path = object_path(kind, place, data.get("metadata", {}).get("name", ""), subresource)
+        if not is_custom:
+            stored = await self._send_manifest(method, path, data, query)
+            is_model = data is not obj and is_official(type(obj))
+            return _typed(type(obj), stored, subresource) if is_model else stored
         query += query_of(fieldManager=INSTANCE_MANAGER)
         stored = await self._send(method, path, data, query)
-        is_status = method == "PUT" and path.endswith(f"/{stored['metadata']['name']}/status")
+        is_status = subresource == "status"
         self._warn_of_lost_nulls(data, stored, is_status=is_status)
         if not is_status and has_other_status(obj, stored):
             self._warn_of_status("update" if method == "PUT" else "create", stored)
@@ -419,8 +449,9 @@ class Verbs:
     @overload
     async def update(
         self,
-        obj: Object,
+        obj: Object | str | Path,
         *,
+        namespace: str | None = None,
         subresource: str = "",
         dry_run: bool = False,
         validation: FieldValidation = "Warn",
@@ -430,6 +461,7 @@ class Verbs:
         self,
         obj: M,
         *,
+        namespace: str | None = None,
         subresource: str = "",
         dry_run: bool = False,
         validation: FieldValidation = "Warn",
@@ -437,8 +469,9 @@ class Verbs:
     @checked
     async def update(
         self,
-        obj: Object | Model,
+        obj: Object | Model | str | Path,
         *,
+        namespace: str | None = None,
         subresource: str = "",
         dry_run: bool = False,
         validation: FieldValidation = "Warn",
@@ -447,6 +480,7 @@ class Verbs:
 
         Args:
             obj: The new object, as in ``create``.
+            namespace: Defaults to the object's, then to the client's.
             subresource: A subresource to write, such as "status".
             dry_run: Validate without persisting.
             validation: As in ``create``.
@@ -454,21 +488,39 @@ class Verbs:
         Raises:
             StatusError: 409 if ``obj`` has an outdated resourceVersion.
         """
-        data = _data_of(obj)
-        kind = await self._kind_of(data)
-        name = data.get("metadata", {}).get("name", "")
-        path = object_path(kind, self._place(kind, None, data), name, subresource)
-        return await self._write("PUT", path, obj, data, _writing(dry_run, validation))
+        return await self._write("PUT", obj, namespace, subresource, _writing(dry_run, validation))
 
     @overload
-    async def update_status(self, obj: Object) -> Object: ...
+    async def update_status(
+        self, obj: Object | str | Path, *, namespace: str | None = None
+    ) -> Object: ...
     @overload
-    async def update_status(self, obj: M) -> M: ...
+    async def update_status(self, obj: M, *, namespace: str | None = None) -> M: ...
     @checked
-    async def update_status(self, obj: Object | Model) -> Any:
+    async def update_status(
+        self, obj: Object | Model | str | Path, *, namespace: str | None = None
+    ) -> Any:
         """Update an object through its ``status`` subresource; the spec is left unchanged."""
-        return await self.update(obj, subresource="status")
+        return await self.update(obj, namespace=namespace, subresource="status")
 
+    @overload
+    async def patch(
+        self,
+        kind: Kind | str,
+        name: str,
+        patch: Any,
+        namespace: str | None = None,
+        **options: Unpack[_Patching],
+    ) -> Object: ...
+    @overload
+    async def patch(
+        self,
+        kind: type[T],
+        name: str,
+        patch: Any,
+        namespace: str | None = None,
+        **options: Unpack[_Patching],
+    ) -> T: ...
     @checked
     async def patch(
         self,
@@ -483,14 +535,14 @@ class Verbs:
         manager: str = "",
         force: bool = False,
         validation: FieldValidation = "Warn",
-    ) -> Object:
-        """Patch an object and return the result.
+    ) -> Any:
+        """Patch an object and return the result, which is an instance if ``kind`` is a class.
 
         Args:
-            kind: A ``Kind``, or a name such as "pods".
+            kind: As in ``get``.
             name: The object's name.
-            patch: The patch. In a merge patch, a uid (422 on mismatch) or a resourceVersion (409)
-                acts as a precondition.
+            patch: The patch, as data or in any form that ``create`` takes. In a merge patch, a uid
+                (422 on mismatch) or a resourceVersion (409) acts as a precondition.
             namespace: Defaults to the client's.
             type: "merge", "json", "strategic" or "apply". Server-side apply also creates the
                 object, and always rejects unknown fields.
@@ -514,7 +566,8 @@ class Verbs:
         query = query_of(fieldManager=manager, force=force)
         query += _writing(dry_run, "Strict" if type == "apply" else validation)
         send = self._send_manifest if type == "apply" else self._send
-        return await send("PATCH", path, patch, query, _PATCH_TYPES[type])
+        stored = await send("PATCH", path, await patch_data(patch), query, _PATCH_TYPES[type])
+        return _typed(kind, stored, subresource)
 
     @checked
     async def delete(
@@ -531,7 +584,7 @@ class Verbs:
         """Delete an object.
 
         Args:
-            kind: A ``Kind``, or a name such as "pods".
+            kind: As in ``get``.
             name: The object's name.
             namespace: Defaults to the client's.
             grace_period_s: Overrides the termination grace period.
@@ -575,35 +628,11 @@ class Verbs:
 
     @overload
     def watch(
-        self,
-        kind: Kind | str,
-        namespace: str | None = None,
-        *,
-        resource_version: str = "",
-        label_selector: str = "",
-        field_selector: str = "",
-        bookmarks: bool = False,
-        initial_events: bool = False,
-        timeout_s: int = 0,
-        credit: int = 64,
-        accept: str = "application/json",
-        with_fields: Sequence[str] = (),
+        self, kind: Kind | str, namespace: str | None = None, **options: Unpack[_Watching]
     ) -> Watch[Object]: ...
     @overload
     def watch(
-        self,
-        kind: type[T],
-        namespace: str | None = None,
-        *,
-        resource_version: str = "",
-        label_selector: str = "",
-        field_selector: str = "",
-        bookmarks: bool = False,
-        initial_events: bool = False,
-        timeout_s: int = 0,
-        credit: int = 64,
-        accept: str = "application/json",
-        with_fields: Sequence[str] = (),
+        self, kind: type[T], namespace: str | None = None, **options: Unpack[_Watching]
     ) -> Watch[T]: ...
     @checked
     def watch(
@@ -666,12 +695,9 @@ class Verbs:
             return Watch(self.transport, after_discovery, credit=credit, kind=kind)
 
 
-def _data_of(obj: Any) -> Object:
-    if isinstance(obj, Mapping):
-        return cast("Object", obj)
-    if not is_resource(obj):
-        raise TypeError(f"obj takes a dict or an instance of a custom_resource class, not {obj!r}")
-    return cast("Object", to_object(obj))
+def _typed(kind: object, obj: Object, subresource: str) -> Any:
+    """Convert a response to the class ``kind``, unless it is a ``Scale`` and not the object."""
+    return obj if subresource == "scale" else from_object(kind, obj)
 
 
 def _lost_nulls(sent: Object, stored: Object) -> Iterator[str]:

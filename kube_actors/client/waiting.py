@@ -4,12 +4,12 @@ import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import wraps
-from typing import Any, TypeVar, cast
+from typing import Any, TypeVar
 
 import anyio
 
 from kube_actors.actor import ActorEnded, ActorError
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Kind, Object, StatusError
 from kube_actors.api.resource_classes import from_object, resource_name
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.conditions import (
@@ -20,8 +20,9 @@ from kube_actors.client.conditions import (
     summary,
 )
 from kube_actors.client.pager import PAGE_SIZE
-from kube_actors.client.targets import ObjectTarget, find_target
+from kube_actors.client.targets import ObjectTarget, find_target, split_target
 from kube_actors.client.verbs import Verbs
+from kube_actors.client.warning_events import fetch_warnings
 from kube_actors.client.watch import INITIAL_EVENTS_END
 from kube_actors.serialization import Duration, checked, seconds_of
 
@@ -32,9 +33,10 @@ Conditions = str | Callable[[T], object] | Sequence[str | Callable[[T], object]]
 """One or more conditions on the instances of a class."""
 
 REASONS_S = 2.0
-"""Extra time after a timeout to fetch pod failure reasons for the error message."""
+"""Extra time after a timeout to fetch each explanation for the error message."""
 
 REASONS_MAX = 3
+_NAME = re.compile("[a-z0-9*-]+")
 
 
 class _Waiting:
@@ -153,12 +155,15 @@ async def _diagnosis(client: Verbs, waiting: _Waiting, unmet: Condition) -> str:
     if waiting.trouble:
         return f"{diagnosis}; {waiting.trouble}"
     if obj is None:
+        hint = ""
         with suppress(StatusError, ActorError), anyio.move_on_after(REASONS_S):
-            diagnosis += target.hint((await client.list(target.kind, limit=PAGE_SIZE))["items"])
-        return diagnosis
-    if unmet.explain:
-        diagnosis += f"; {unmet.explain(obj)}"
-    return diagnosis + await _pods_troubles(client, waiting, diagnosis) + unmet.hint(obj)
+            hint = target.hint((await client.list(target.kind, limit=PAGE_SIZE))["items"])
+    else:
+        hint = unmet.hint(obj)
+        if unmet.explain:
+            diagnosis += f"; {unmet.explain(obj)}"
+        diagnosis += await _pods_troubles(client, waiting, diagnosis)
+    return diagnosis + await fetch_warnings(client, target, obj, diagnosis, REASONS_S) + hint
 
 
 @checked
@@ -195,32 +200,30 @@ async def wait_for(
     )
 
 
-def accepts_condition_after_name[F: Callable[..., Any]](method: F) -> F:
-    """Let ``condition=`` follow a class and a name, although the name has taken its position."""
+def read_wait(kind: Kind | str | type, name: Any, condition: Any) -> tuple[str, Any]:
+    """Turn (kind, name, condition) or (target, condition) into a target and its conditions.
 
-    @wraps(method)
-    async def call(*args: Any, **keywords: Any) -> Any:
-        if len(args) == 3 and isinstance(args[1], type) and "condition" in keywords:
-            args = (*args, keywords.pop("condition"))
-        return await method(*args, **keywords)
-
-    return cast("F", call)
-
-
-async def wait_for_instance(
-    client: Verbs, cls: object, name: object, condition: Conditions[Any], **options: Any
-) -> Any:
-    """Wait like ``wait_for``, for an instance of a ``custom_resource`` class."""
-    if not (isinstance(cls, type) and isinstance(name, str) and name):
-        raise TypeError(
-            "wait_for takes a target and a condition, as in ('pod/web', 'Ready'), or a class, "
-            "a name and a condition, as in (Backup, 'nightly', 'Ready')"
-        )
-    is_one = isinstance(condition, str) or not isinstance(condition, Sequence)
-    given: Any = [condition] if is_one else condition
-    conditions = [_on_instances(cls, each) if callable(each) else each for each in given]
-    found = await wait_for(client, f"{resource_name(cls)}/{name}", conditions, **options)
-    return found and from_object(cls, found)
+    If ``kind`` is a class, the functions among the conditions will be called with its instances.
+    """
+    text = kind.qualified if isinstance(kind, Kind) else resource_name(kind)
+    if condition is None:
+        name, condition = "", name
+        is_name = isinstance(condition, str) and _NAME.fullmatch(condition)
+        if is_name and not isinstance(kind, str) and condition not in ("create", "delete"):
+            raise ValueError(f"say what to wait for after the name {condition!r}, such as 'Ready'")
+    elif name != "" or not isinstance(kind, str):
+        is_kind = "[" not in text and split_target(f"{text}/name")[0] == text
+        if not (is_kind and name and isinstance(name, str)):
+            raise TypeError(
+                "write a kind, a name and a condition, as in ('pods', 'web', 'Ready'), or a target "
+                "and a condition, as in ('pod/web', 'Ready', namespace='shop')"
+            )
+        text = f"{text}/{name}"
+    if not isinstance(kind, type) or isinstance(condition, str):
+        return text, condition
+    if callable(condition):
+        return text, _on_instances(kind, condition)
+    return text, [_on_instances(kind, each) if callable(each) else each for each in condition]
 
 
 def _on_instances(cls: type, function: Callable[[Any], object]) -> Written:

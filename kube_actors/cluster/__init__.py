@@ -8,7 +8,7 @@ The checks ``always`` and ``eventually`` are here too.
 
 from kube_actors.cluster.addresses import NoFreeBlock, claim_block, hosts_and_subnets_in
 from kube_actors.cluster.checks import Condition
-from kube_actors.cluster.cluster import Cluster
+from kube_actors.cluster.cluster import Cluster, ClusterArguments, ClusterOptions
 from kube_actors.cluster.config.cluster import (
     ClusterConfig,
     IpFamily,

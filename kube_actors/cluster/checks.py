@@ -2,19 +2,20 @@
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from typing import Any
 
 import anyio
 
 from kube_actors._base.invariants import InvariantViolation, Violation
 from kube_actors.api import BUILTIN, Object
-from kube_actors.client import ObjectTarget, find_target, parse_condition
+from kube_actors.client import ObjectTarget, describe_warnings, find_target, parse_condition
 from kube_actors.cluster.running import RunningCluster
 
 _DEFINITIONS = ("apiextensions.k8s.io", "customresourcedefinitions")
 _FIRST_READ_S = 1.0
 """The time that the store gets to answer a check that does not wait."""
 
-Condition = str | Callable[[Object], object]
+Condition = str | Callable[[Any], object]
 
 
 class _Check:
@@ -31,6 +32,7 @@ class _Check:
         self.mirror = run.mirror()
         self.mirror.on_change = self._changed
         self.failure: Violation | None = self._violation(target.text, "the store does not respond")
+        self._failing: Object | None = None
         self.held = anyio.Event()
         self.on_failure: Callable[[Violation], None] = lambda violation: None
 
@@ -44,8 +46,16 @@ class _Check:
             objects = self._of_kind()
             matched = next(filter(self._target.matches, objects), None)
             hint = self._condition.hint(matched) if matched else self._target.hint(objects)
-            text = f"not met within {timeout_s:g} s{advice}: {self.failure.text}{hint}"
+            text = f"not met within {timeout_s:g} s{advice}: {self.failure.text}"
+            text += self._warnings(text) + hint
             raise InvariantViolation(self._violation(self.failure.object, text))
+
+    def _warnings(self, said: str) -> str:
+        stored = self.mirror.resources
+        objects = (obj for each in stored.values() for obj in each.values())
+        known = {obj["metadata"].get("uid"): obj for obj in objects}
+        events = stored.get(("", "events"), {}).values()
+        return describe_warnings(self._target, self._failing, events, known, said)
 
     def _violation(self, obj: str, text: str) -> Violation:
         faults = self._run.faults.suspects()
@@ -86,7 +96,7 @@ class _Check:
         results = ((obj, self._reason(obj)) for obj in matched)
         obj, text = next((each for each in results if each[1]), (None, ""))
         name = target.name_of(obj) if obj else target.text
-        self.failure = self._violation(name, text) if text else None
+        self.failure, self._failing = self._violation(name, text) if text else None, obj
         if self.failure is None:
             self.held.set()
         elif self.held.is_set():
@@ -140,4 +150,6 @@ async def _find(
     run: RunningCluster, target: str, namespace: str | None, condition: Condition
 ) -> ObjectTarget:
     is_absent = parse_condition(condition).text == "delete"
-    return await find_target(run.client, target, namespace, "default", is_absent=is_absent)
+    return await find_target(
+        run.client, target, namespace, run.client.namespace, is_absent=is_absent
+    )

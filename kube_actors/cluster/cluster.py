@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Self, TypedDict, Unpack
 
 from kube_actors._base.blocks import block
 from kube_actors._base.invariants import Violation
@@ -21,21 +21,16 @@ from kube_actors.actor import (
     MemoryNetwork,
     Restart,
 )
-from kube_actors.api import DEFAULT_RELEASE
+from kube_actors.api import DEFAULT_RELEASE, Kind
 from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig
 from kube_actors.apiserver.oidc import TokenIssuer
-from kube_actors.client import (
-    Client,
-    Conditions,
-    PodHandle,
-    PodStreaming,
-    accepts_condition_after_name,
-)
+from kube_actors.client import Client, read_wait
 from kube_actors.cluster.addresses import PodNetwork
 from kube_actors.cluster.assembly import run_cluster
 from kube_actors.cluster.checks import Condition, always, eventually
+from kube_actors.cluster.client_methods import ClientMethods
 from kube_actors.cluster.config.cluster import (
     QUOTA_BYTES,
     ClusterConfig,
@@ -85,14 +80,57 @@ if TYPE_CHECKING:
     from kube_actors.node.runtimes.programs import HttpClient, Program
     from kube_actors.simulation.network import Host
 
-T = TypeVar("T")
+
+class ClusterOptions(TypedDict, total=False):
+    """The keyword-only arguments of ``Cluster``, for functions that pass them on."""
+
+    runtime: RuntimeName
+    isolation: Isolation
+    data_dir: str | Path | None
+    listen: str | None
+    timings: Timings | None
+    images: "Mapping[str, Sequence[str] | Image | Program] | None"
+    seed: int | None
+    network: MemoryNetwork | None
+    clock: Clock | None
+    engine: Engine | None
+    disk: Callable[[int], Disk] | None
+    snapshot: bytes | None
+    ready_timeout_s: float
+    quota_bytes: int
+    audit: AuditConfig | None
+    token_issuers: Sequence[TokenIssuer]
+    admission_plugins: Sequence[str]
+    scheduler: SchedulerConfiguration | bool | None
+    dns: bool
+    pod_network: PodNetworkName | PreferPrivate
+    ip_family: IpFamily
+    stages: Any
+    controllers: Sequence[CustomController | str]
+    scheduler_plugins: Sequence[SchedulerPlugin]
+    admission: Sequence[AdmissionFunction]
+    raft: RaftOptions | Mapping[str, Any] | None
+    event_ttl_s: float
+    allow_host_ports: Sequence[int]
+    protocol: "type[Node] | Protocol | str | None"
+    local_images: bool | ImagePolicy | None
+    extra_mounts: Sequence[str]
+    kubernetes_version: str
+
+
+class ClusterArguments(ClusterOptions, total=False):
+    """All arguments of ``Cluster``."""
+
+    masters: int
+    nodes: int | Sequence[NodeSpec]
 
 
 @checked_as(InvalidConfig)
-class Cluster(Lifecycle[RunningCluster], PodStreaming):
+class Cluster(Lifecycle[RunningCluster], ClientMethods):
     """A Kubernetes cluster in the caller's event loop.
 
-    Use it with ``async with``, or call ``start`` and ``stop``.
+    Use it with ``async with``, or call ``start`` and ``stop``. It has every method of
+    ``Client``, such as ``apply`` and ``wait_for``, and calls it on ``client``.
 
     Args:
         masters: Number of control-plane nodes: 1, 3 or 5.
@@ -252,7 +290,7 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
 
     @classmethod
     @checked
-    def from_file(cls, path: str | Path, **overrides: Any) -> Self:
+    def from_file(cls, path: str | Path, **overrides: Unpack[ClusterArguments]) -> Self:
         """Create a cluster from a YAML or JSON cluster file, as ``up --config`` does.
 
         Args:
@@ -264,65 +302,15 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         """
         return cls(**cluster_arguments(Path(path), overrides))
 
-    @checked
-    def pod(self, name: str, namespace: str | None = None) -> PodHandle:
-        """Return a handle for a pod's logs, commands and files; see ``Client.pod``."""
-        return self.client.pod(name, namespace)
-
-    @overload
-    async def wait_for(
-        self,
-        target: str,
-        condition: Condition | Sequence[Condition] = "",
-        *,
-        timeout_s: Duration | None = 30.0,
-        namespace: str | None = None,
-    ) -> dict[str, Any] | None: ...
-    @overload
-    async def wait_for(
-        self,
-        kind: type[T],
-        name: str,
-        /,
-        condition: Literal["delete"],
-        *,
-        timeout_s: Duration | None = 30.0,
-        namespace: str | None = None,
-    ) -> None: ...
-    @overload
-    async def wait_for(
-        self,
-        kind: type[T],
-        name: str,
-        /,
-        condition: Conditions[T] = "",
-        *,
-        timeout_s: Duration | None = 30.0,
-        namespace: str | None = None,
-    ) -> T: ...
-    @accepts_condition_after_name  # type: ignore[misc]
-    @checked
-    async def wait_for(
-        self,
-        target: str | type,
-        condition: Condition | Sequence[Condition] = "",
-        instance_condition: Conditions[Any] = "",
-        *,
-        timeout_s: Duration | None = 30.0,
-        namespace: str | None = None,
-    ) -> Any:
-        """Wait until an object meets a condition, and return it; see ``Client.wait_for``."""
-        given: tuple[Any, Any, Any] = (target, condition, instance_condition)
-        return await self.client.wait_for(*given, timeout_s=timeout_s, namespace=namespace)
-
     @block
     @checked
     def always(
         self,
-        target: str,
-        condition: Condition,
-        *,
+        target: Kind | str | type,
+        name: Condition = "",
+        condition: Condition | None = None,
         namespace: str | None = None,
+        *,
         start_timeout_s: Duration | None = 60.0,
     ) -> AbstractAsyncContextManager[None]:
         """Check a condition after every change while an ``async with`` block lasts.
@@ -331,9 +319,10 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
 
         Args:
             target: As in ``wait_for``.
+            name: As in ``wait_for``.
             condition: As in ``wait_for``, but only one. A function that raises AssertionError
                 counts as false.
-            namespace: The target's namespace, if it names none; "default" by default.
+            namespace: As in ``wait_for``.
             start_timeout_s: The longest wait for the condition to hold at first.
 
         Raises:
@@ -341,25 +330,29 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
             ValueError: The target or the condition is invalid.
         """
         run = partial(self._current_run, "always")
-        return always(run, target, condition, namespace, seconds_of(start_timeout_s))
+        return always(
+            run, *read_wait(target, name, condition), namespace, seconds_of(start_timeout_s)
+        )
 
     @checked
     async def eventually(
         self,
-        target: str,
-        condition: Condition,
-        *,
+        target: Kind | str | type,
+        name: Condition = "",
+        condition: Condition | None = None,
         namespace: str | None = None,
+        *,
         timeout_s: Duration | None = 60.0,
     ) -> None:
         """Wait until a condition holds, however briefly. The arguments are those of ``always``.
 
         Raises:
-            InvariantViolation: It did not hold within ``timeout_s`` seconds.
+            InvariantViolation: It did not hold within ``timeout_s`` seconds. The message quotes
+                the object's latest warnings, as that of ``wait_for`` does.
             ValueError: The target or the condition is invalid.
         """
         run = self._current_run("eventually")
-        await eventually(run, target, condition, namespace, seconds_of(timeout_s))
+        await eventually(run, *read_wait(target, name, condition), namespace, seconds_of(timeout_s))
 
     def mirror(self) -> Mirror:
         """Create a ``Mirror``: an in-memory copy of all API objects, like an informer cache.
@@ -435,8 +428,9 @@ class Cluster(Lifecycle[RunningCluster], PodStreaming):
         return self._last_run("http").program_wiring().http
 
     @property
-    def _api(self) -> Client:
-        return self.client
+    def namespace(self) -> str:
+        """The namespace of calls that name none."""
+        return self.client.namespace
 
     @property
     def kubeconfig(self) -> dict[str, Any]:

@@ -61,7 +61,7 @@ class PodWriter:
     async def bind(self, pod: PodInfo, node_name: str) -> Binding:
         """Bind a pod and return the definite outcome; a rejection is reported on the pod."""
         try:
-            await self._client.bind(pod.namespace, pod.name, node_name, uid=pod.uid)
+            await self._client.bind(pod.name, node_name, namespace=pod.namespace, uid=pod.uid)
         except StatusError as error:
             if error.code == 404:
                 return Binding.GONE

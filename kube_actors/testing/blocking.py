@@ -7,7 +7,7 @@ Every call blocks, and raises the same exceptions as its async counterpart.
 import atexit
 import builtins
 import os
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
@@ -17,25 +17,34 @@ from contextlib import (
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, NoReturn, ParamSpec, Self, TypeVar, get_args
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Literal,
+    NoReturn,
+    ParamSpec,
+    Self,
+    TypeVar,
+    Unpack,
+    cast,
+    get_args,
+)
 
 import anyio
 from anyio.abc import TaskStatus
 from anyio.from_thread import BlockingPortal, start_blocking_portal
 
-from kube_actors.client import Client
+from kube_actors.api import Kind
 from kube_actors.cluster import (
     FORKED,
     AlreadyRunning,
     Cluster,
+    ClusterArguments,
+    ClusterOptions,
     Condition,
     InvalidConfig,
-    IpFamily,
-    Isolation,
+    NodeSpec,
     NotRunning,
-    PodNetworkName,
-    PreferPrivate,
-    RuntimeName,
 )
 from kube_actors.cluster.kind_replacement import OWN_KUBECONFIG, client_environment
 from kube_actors.host import keep_on_fork
@@ -43,12 +52,19 @@ from kube_actors.serialization import Duration, checked
 from kube_actors.testing.baseline import Baseline
 from kube_actors.testing.blocking_client import BlockingClient, BlockingVerbs
 from kube_actors.testing.blocking_faults import BlockingFaults
-from kube_actors.testing.proxies import Blocking, awaited, call_through, entered, sparing_loop
+from kube_actors.testing.proxies import (
+    Blocking,
+    awaited,
+    call_through,
+    called,
+    entered,
+    sparing_loop,
+)
 
 P = ParamSpec("P")
 T = TypeVar("T")
 Backend = Literal["asyncio", "trio"]
-_CLIENT_ONLY = {*dir(Client), "kinds", "namespace", "transport"} - {*dir(Cluster), "actor"}
+_CLUSTER = cast("Cluster", Cluster)
 _running: dict["BlockingCluster", None] = {}
 
 
@@ -66,12 +82,12 @@ class BlockingCluster(BlockingVerbs):
     """A ``Cluster`` for synchronous code.
 
     Use ``with BlockingCluster(masters=3, nodes=2) as cluster:``, or ``start`` and ``stop``. It has
-    every method and attribute of ``Cluster`` and of its ``Client``, without ``await``. The
-    ``cluster`` attribute is the wrapped ``Cluster``, and ``run`` calls an async function of your
-    own in its event loop.
+    every method and attribute of ``Cluster``, without ``await``. The ``cluster`` attribute is the
+    wrapped ``Cluster``, and ``run`` calls an async function of your own in its event loop.
 
     Args:
-        *args: Passed to ``Cluster``.
+        masters: As in ``Cluster``.
+        nodes: As in ``Cluster``.
         backend: The event loop of the background thread: "asyncio" or "trio".
         **options: Passed to ``Cluster``.
 
@@ -79,23 +95,31 @@ class BlockingCluster(BlockingVerbs):
         InvalidConfig: An argument is invalid.
     """
 
-    if TYPE_CHECKING:
-        # Spells out the arguments that are choices, so that a misspelt one is found.
-        def __init__(
-            self,
-            *args: Any,
-            backend: Backend = ...,
-            runtime: RuntimeName = ...,
-            isolation: Isolation = ...,
-            pod_network: PodNetworkName | PreferPrivate = ...,
-            ip_family: IpFamily = ...,
-            **options: Any,
-        ) -> None: ...
+    def __init__(
+        self,
+        masters: int = 3,
+        nodes: int | Sequence[NodeSpec] = 3,
+        *,
+        backend: Backend = "asyncio",
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        self._wrap(Cluster(masters, nodes, **options), backend)
 
+    if TYPE_CHECKING:  # At run time, these are looked up on the wrapped cluster.
+        actor = _CLUSTER.actor
+        app = _CLUSTER.app
+        config = _CLUSTER.config
+        dashboard = _CLUSTER.dashboard
+        health = _CLUSTER.health
+        keys = _CLUSTER.keys
+        kubeconfig = _CLUSTER.kubeconfig
+        properties = _CLUSTER.properties
+        protocol = _CLUSTER.protocol
+        store = _CLUSTER.store
+        store_violations = _CLUSTER.store_violations
+        system = _CLUSTER.system
+        url = _CLUSTER.url
     else:
-
-        def __init__(self, *args: Any, backend: Backend = "asyncio", **options: Any) -> None:
-            self._wrap(Cluster(*args, **options), backend)
 
         def __aenter__(self) -> NoReturn:
             raise TypeError("write `with BlockingCluster(…)`, or use Cluster in async code")
@@ -103,7 +127,13 @@ class BlockingCluster(BlockingVerbs):
         __aexit__ = None
 
     @classmethod
-    def from_file(cls, path: str | Path, *, backend: Backend = "asyncio", **overrides: Any) -> Self:
+    def from_file(
+        cls,
+        path: str | Path,
+        *,
+        backend: Backend = "asyncio",
+        **overrides: Unpack[ClusterArguments],
+    ) -> Self:
         """Create a cluster from a cluster file; see ``Cluster.from_file``."""
         made = cls.__new__(cls)
         made._wrap(Cluster.from_file(path, **overrides), backend)
@@ -196,12 +226,6 @@ class BlockingCluster(BlockingVerbs):
             raise NotRunning(FORKED)
         return self._loop
 
-    def _owner(self, name: str) -> Any:
-        return self.cluster.client if name in _CLIENT_ONLY else self.cluster
-
-    def __dir__(self) -> set[str]:
-        return super().__dir__() | {name for name in _CLIENT_ONLY if name[0] != "_"}
-
     def _repr_html_(self) -> str | None:
         html: str | None = self._call(self.cluster._repr_html_) if self._loop else None
         return html
@@ -212,7 +236,7 @@ class BlockingCluster(BlockingVerbs):
         return BlockingClient(self._running_portal, self.cluster.client)
 
     @property
-    def http(self) -> Blocking:
+    def http(self) -> Any:
         """A blocking HTTP client for the Services of pods that run as Python coroutines.
 
         It wraps ``Cluster.http``.
@@ -225,11 +249,8 @@ class BlockingCluster(BlockingVerbs):
     resolve = awaited(Cluster.resolve)
     rebuild_store = awaited(Cluster.rebuild_store)
     eventually = awaited(Cluster.eventually)
-
-    @property
-    def url(self) -> str:
-        """The URL of the API."""
-        return self.cluster.url
+    spawn = called(Cluster.spawn)
+    mirror = called(Cluster.mirror)
 
     def write_kubeconfig(self, path: str | Path) -> Path:
         """Add the cluster to a kubeconfig file; see ``Cluster.write_kubeconfig``."""
@@ -251,10 +272,11 @@ class BlockingCluster(BlockingVerbs):
 
     def always(
         self,
-        target: str,
-        condition: Condition,
-        *,
+        target: Kind | str | type,
+        name: Condition = "",
+        condition: Condition | None = None,
         namespace: str | None = None,
+        *,
         start_timeout_s: Duration | None = 60.0,
     ) -> AbstractContextManager[None]:
         """Assert that a condition holds after every change of ``target``, during a ``with`` block.
@@ -268,7 +290,7 @@ class BlockingCluster(BlockingVerbs):
             ValueError: ``condition`` is an invalid expression.
         """
         block = self.cluster.always(
-            target, condition, namespace=namespace, start_timeout_s=start_timeout_s
+            target, name, condition, namespace, start_timeout_s=start_timeout_s
         )
         return self._checking(block)
 

@@ -9,7 +9,7 @@ import inspect
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
 from functools import cache, partial, update_wrapper
-from typing import Any, Concatenate, NoReturn, cast
+from typing import TYPE_CHECKING, Any, Concatenate, NoReturn, cast
 
 import anyio
 from anyio.from_thread import BlockingPortal
@@ -52,18 +52,17 @@ class Blocking:
         self._portal = portal
         self._target = target
 
-    def _owner(self, name: str) -> Any:
-        """Return the async object that has the attribute ``name``."""
-        return self._target
-
-    def __getattr__(self, name: str) -> Any:
+    def _attribute(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
-        value = getattr(self._owner(name), name)
+        value = getattr(self._target, name)
         if inspect.ismethod(value) or isinstance(value, partial):
             # Not the method's ``__dict__``, whose ``__signature__`` may include ``self``.
             return update_wrapper(partial(self._call, value), value, updated=())
         return value
+
+    if not TYPE_CHECKING:  # A type checker would accept any misspelt name.
+        __getattr__ = _attribute
 
     def __dir__(self) -> set[str]:
         """Include the wrapped object's names, for completion in notebooks."""
@@ -132,7 +131,7 @@ def _forwarded(method: Callable[..., Any]) -> Any:
     name = method.__name__
 
     def forward(self: Blocking, /, *args: Any, **options: Any) -> Any:
-        return self._call(getattr(self._owner(name), name), *args, **options)
+        return self._call(getattr(self._target, name), *args, **options)
 
     return update_wrapper(forward, method)
 
@@ -141,6 +140,13 @@ def awaited[**P, T](
     method: Callable[Concatenate[Any, P], Awaitable[T]],
 ) -> Callable[Concatenate[Blocking, P], T]:
     """Derive a blocking method, with the same signature and docstring, from an async one."""
+    return _forwarded(method)  # type: ignore[no-any-return]
+
+
+def called[**P](
+    method: Callable[Concatenate[Any, P], Any],
+) -> Callable[Concatenate[Blocking, P], Any]:
+    """Derive a method that calls a synchronous one in the event loop, and may return a proxy."""
     return _forwarded(method)  # type: ignore[no-any-return]
 
 

@@ -39,7 +39,7 @@ async def test_requests_carry_the_user_and_what_kubernetes_expects() -> None:
     async with open_world() as world, world.system.client("client/a") as actor:
         world.add(pod("p"))
         client = Client(actor, world.apiservers, user="me", groups=["us"])
-        await client.bind("default", "p", "node-1", uid="u")
+        await client.bind("p", "node-1", uid="u")
         await client.delete("pods", "p", grace_period_s=0, propagation="Background")
         bind, delete = world.store.requests
         assert (bind.path, bind.user, bind.groups) == (

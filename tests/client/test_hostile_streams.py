@@ -135,7 +135,7 @@ async def pods(client: Client) -> list[str]:
 
 
 async def run(client: Client, name: str) -> None:
-    async with client.run_pod("default", name, "nginx"):
+    async with client.run_pod(name, "nginx"):
         await anyio.sleep_forever()
 
 

@@ -92,7 +92,7 @@ async def test_a_cancelled_call_deletes_its_job():
 async def evict(cluster):
     pod = await cluster.wait_for("pods", "Running")
     await anyio.sleep(10)
-    await cluster.client.evict("default", pod["metadata"]["name"])
+    await cluster.client.evict(pod["metadata"]["name"])
 
 
 async def test_a_program_that_exits_with_0_at_its_eviction_has_not_succeeded():

@@ -169,7 +169,7 @@ async def check_pods(client: Client) -> None:
     await eventually(lambda: client.create(pod), StatusError)
     with pytest.raises(StatusError, match="container x is not valid for pod p"):
         await client.pod("p", client.namespace).logs(container="x")
-    await client.evict(client.namespace, "p")
+    await client.evict("p")
     assert await client.wait_for("pod/p", "delete") is None
 
 

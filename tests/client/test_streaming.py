@@ -65,7 +65,7 @@ async def mirror(way: str, directory: Path, program: str = MIRROR) -> AsyncItera
 
 
 async def ask(client: Client, *where: str, **options: Any) -> tuple[int, str]:
-    async with client.proxy("default", *where, **options) as response:
+    async with client.proxy(*where, **options) as response:
         assert ("x-b", "b") in response.headers or where[0].startswith("node")
         return response.status, (await response.read()).decode()
 

@@ -230,7 +230,7 @@ async def test_no_made_up_address_is_dialled_by_any_route(dialled: list[str]) ->
     async with with_backend(ip_family="dual") as cluster:
         for target in ("pod/op:9443", "service/op:443", "node/node-1:9100"):
             with pytest.raises(StatusError, match="is simulated, so nothing listens") as caught:
-                async with cluster.proxy("op", target):
+                async with cluster.proxy(target, namespace="op"):
                     pass
             assert caught.value.code == 503
         with pytest.raises(StatusError, match="is simulated: it has no ports"):
@@ -279,7 +279,7 @@ async def test_addresses_that_the_user_gave_are_dialled_in_any_range(
             await apply(cluster, webhook(client))
             assert (await create_secret(cluster))[1].endswith("connection refused")
         with pytest.raises(StatusError, match="connection refused"):
-            async with cluster.proxy("op", "service/op:443"):
+            async with cluster.proxy("service/op:443", namespace="op"):
                 pass
         assert dialled == ["10.64.0.200", "10.1.0.77", "10.64.0.200"]
         with pytest.raises(ConnectionRefusedError):

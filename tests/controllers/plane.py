@@ -164,7 +164,7 @@ class Kubelet:
                 await self._client.delete("pods", name, namespace, grace_period_s=0)
             return
         if not pod["spec"].get("nodeName"):
-            await self._client.bind(namespace, name, self._node)
+            await self._client.bind(name, self._node, namespace=namespace)
             return
         image = pod["spec"]["containers"][0]["image"]
         if pod["status"].get("phase") == "Running" or image in self._broken:

@@ -50,10 +50,33 @@ and [Compatibility](compatibility.md#what-is-public) says what stays stable.
 Import each name from the module in its heading.
 The fixtures and markers are under [pytest](pytest.md)."""
 GENERATED_METHODS = {
+    "Cluster": "These call the methods of [`Client`](#kube_actorsclient) with the same names",
     "BlockingCluster": "These are the blocking forms of the methods of `Cluster` and `Client`",
     "Faults": "These take the fields of the [fault](fault-reference.md) with the same name",
 }
 """The classes that create methods by assignment, each with the description of those methods."""
+INTERNAL = {
+    "Cluster": "client_host disk_errors monitor outside_host scripted_refusals simulated_packets "
+    "started_s wiring logging_warnings",
+    "BlockingCluster": "logging_warnings",
+    "Client": "logging_warnings",
+    "NodeSpec": "check_isolation check_machine thresholds",
+    "Timings": "check_together election lazy_leases paced_controllers raft",
+    "Image": "base_server",
+    "PythonImage": "base_server mount_paths script_directories",
+    "Faults": "between connect connect_programs crash_loops describe disk_replaced ended "
+    "partitions pod_started powered_off seed_volumes stopping suspects troubles",
+    "FaultHandle": "count discard ended spares_masters warn",
+    **dict.fromkeys(
+        ("OperatorImage", "Program", "Command"),
+        "cluster_options drive in_real_time is_function life lines_missed skips_idle",
+    ),
+    "OperatorTest": "named_faults uncompared",
+    "CustomController": "finalizer serve",
+    **dict.fromkeys(("Mutating", "Validating"), "matches"),
+    "Container": "pause run signal",
+}
+"""The members that only other packages of kube_actors use, which the page leaves out."""
 _LINE_MAX = 100
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
@@ -216,9 +239,10 @@ def _made_by(factory: ast.expr) -> str:
 def _members(cls: type, class_name: str) -> Iterator[str]:
     """Yield the public members of a class that have a docstring, inherited members included."""
     members: dict[str, tuple[str, str]] = {}
+    internal = INTERNAL.get(class_name, "").split()
     for definition in _own_classes(cls):
         for name, (signature, docstring) in _declared_members(definition.body).items():
-            if not name.startswith("_") and docstring:
+            if not name.startswith("_") and name not in internal and docstring:
                 members.setdefault(name, (signature, docstring))
     for name, (signature, docstring) in sorted(members.items()):
         yield f"#### `{class_name}.{name}`"
@@ -228,7 +252,7 @@ def _members(cls: type, class_name: str) -> Iterator[str]:
     generated = [
         f"`{name}`"
         for name in dir(cls)
-        if name[0] != "_" and name not in members and _is_generated_method(cls, name)
+        if name[0] != "_" and name not in (*members, *internal) and _is_generated_method(cls, name)
     ]
     if generated:
         yield f"#### Other methods of `{class_name}`"

@@ -414,8 +414,8 @@ async def test_a_controller_gets_none_and_clears_a_status_that_wait_for_returns(
             await cluster.wait_for(Backup, "a", lambda b: b.spec.note.upper(), timeout_s=1)
         with pytest.raises(AttributeError, match="notes"):
             await cluster.wait_for(Backup, "a", lambda backup: backup.spec.notes)
-        with pytest.raises(TypeError, match="a class, a name and a condition"):
-            await cluster.wait_for(Backup, lambda backup: True)
+        with pytest.raises(TypeError, match="a kind, a name and a condition"):
+            await cluster.wait_for(Backup, lambda backup: True, "Ready")
         await cluster.client.delete(Backup, "a")
         assert await cluster.wait_for(Backup, "a", "delete") is None
 

@@ -105,9 +105,7 @@ async def test_it_binds_the_pods_that_want_a_resource_of_its_own() -> None:
             pod("a", container(resources={"limits": {"example.com/gpu": "1"}}))
         )
         await until(lambda: asked)
-        await cluster.client.bind(
-            "default", asked[0]["PodName"], asked[0]["Node"], uid=asked[0]["PodUID"]
-        )
+        await cluster.client.bind(asked[0]["PodName"], asked[0]["Node"], uid=asked[0]["PodUID"])
         await cluster.wait_for("pod/a", "Ready")
 
 

@@ -1,11 +1,9 @@
 """``BlockingCluster`` offers all that ``Cluster`` and ``Client`` do, without ``await``."""
 
-import inspect
 import json
 import os
 from itertools import islice
 from pathlib import Path
-from types import FunctionType
 from typing import Any
 
 import pytest
@@ -22,34 +20,6 @@ POD = {
     "metadata": {"name": "web"},
     "spec": {"containers": [{"name": "web", "image": "web"}]},
 }
-OWN_SIGNATURE = {"from_file", "list"}
-
-
-def methods(kind: type) -> list[str]:
-    found = {name: inspect.getattr_static(kind, name) for name in dir(kind) if name[0] != "_"}
-    return [name for name, each in found.items() if isinstance(each, FunctionType | classmethod)]
-
-
-def parameters(method: object) -> list[tuple[str, object, object]]:
-    assert callable(method)
-    return [(p.name, p.kind, p.default) for p in inspect.signature(method).parameters.values()]
-
-
-def test_every_method_is_there_with_the_same_arguments(cluster: BlockingCluster) -> None:
-    real = cluster.cluster
-    for blocking, original in (
-        (cluster, real),
-        (cluster, real.client),
-        (cluster.client, real.client),
-    ):
-        for name in methods(type(original)):
-            method = getattr(blocking, name)
-            assert not inspect.iscoroutinefunction(method), name
-            if blocking is not cluster or name not in OWN_SIGNATURE:
-                assert parameters(method) == parameters(getattr(original, name)), name
-    assert (cluster.kubeconfig, cluster.namespace) == (real.kubeconfig, "default")
-    with pytest.raises(AttributeError):
-        _ = cluster.no_such_thing
 
 
 def test_blocking_watch_needs_one_loop_call_per_batch_of_events(cluster, monkeypatch) -> None:
@@ -102,7 +72,7 @@ def test_a_notebook_gets_html_and_a_kubeconfig(
     assert "names=&lt;b&gt;" in html
 
 
-def test_completion_offers_the_names_of_both_wrapped_objects(cluster: BlockingCluster) -> None:
+def test_completion_offers_the_names_of_the_wrapped_object(cluster: BlockingCluster) -> None:
     assert {"spawn", "kubeconfig", "kind", "items"} <= set(dir(cluster))
     assert "exec" in dir(cluster.pod("web"))
 

@@ -28,7 +28,7 @@ class ManifestObject:
     """An object from a manifest, with its source location."""
 
     instance: object = None
-    """The ``custom_resource`` instance that the object was made from, if any."""
+    """The instance of a resource class that the object was made from, if any."""
 
     def __init__(self, value: Object, document: Document, keys: tuple[str | int, ...]) -> None:
         self.value, self._document, self._keys = value, document, keys

@@ -13,10 +13,12 @@ from kube_actors.api.resource_classes.declaration import (
     is_resource,
     resource_name,
     to_object,
+    to_objects,
 )
-from kube_actors.api.resource_classes.fields import Model
+from kube_actors.api.resource_classes.fields import Model, is_model
 from kube_actors.api.resource_classes.generated_fields import with_generated_fields
 from kube_actors.api.resource_classes.metadata import ObjectMeta, OwnerReference
+from kube_actors.api.resource_classes.official import is_official, without_models
 from kube_actors.api.resource_classes.writing import to_data
 
 __all__ = [
@@ -28,9 +30,13 @@ __all__ = [
     "from_invalid_object",
     "from_object",
     "has_other_status",
+    "is_model",
+    "is_official",
     "is_resource",
     "resource_name",
     "to_data",
     "to_object",
+    "to_objects",
     "with_generated_fields",
+    "without_models",
 ]

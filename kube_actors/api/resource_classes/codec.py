@@ -22,6 +22,7 @@ from kube_actors.api.resource_classes.fields import (
     tag_of,
     unwrap,
 )
+from kube_actors.api.resource_classes.official import is_official, to_model
 from kube_actors.api.resource_classes.scalars import json_type, plain_base, text_form
 from kube_actors.serialization import Malformed, StrictConverter, shown
 
@@ -39,6 +40,8 @@ def from_object(kind: object, obj: Object) -> Any:
     """
     if not isinstance(kind, type):
         return obj
+    if is_official(kind):
+        return to_model(kind, obj)
     try:
         return decode(kind, obj, "")
     except Malformed as error:
@@ -55,7 +58,8 @@ def from_invalid_object(kind: object, obj: Object) -> Any:
 
     A value that cannot be converted stays JSON data, and a missing required field is None.
     """
-    return _salvage(kind, obj, "") if isinstance(kind, type) else obj
+    is_own = isinstance(kind, type) and not is_official(kind)
+    return _salvage(kind, obj, "") if is_own else from_object(kind, obj)
 
 
 def below(path: str, key: object) -> str:

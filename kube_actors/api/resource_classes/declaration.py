@@ -1,14 +1,16 @@
 """``custom_resource``: declares a class as a kind, and derives its CustomResourceDefinition."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from typing import Any, TypeVar
 
 from kube_actors.api.kinds import Object
+from kube_actors.api.manifest import MalformedManifest, parse_manifest
 from kube_actors.api.resource_classes.codec import from_invalid_object
 from kube_actors.api.resource_classes.fields import fields_of, is_model
 from kube_actors.api.resource_classes.generated_fields import register
+from kube_actors.api.resource_classes.official import is_official, official_kind
 from kube_actors.api.resource_classes.schema import schema_of
 from kube_actors.api.resource_classes.writing import encode, to_data
 from kube_actors.serialization import Malformed, checked
@@ -32,7 +34,8 @@ def custom_resource(
     top-level fields, spelled in camelCase. Types, defaults and class docstrings become the OpenAPI
     schema. More schema keywords, such as ``minimum`` or ``x-kubernetes-validations``, go into
     a field's ``metadata={"schema": {...}}``, or pydantic's ``json_schema_extra``. A field
-    ``metadata: ObjectMeta`` receives the object's metadata.
+    ``metadata: ObjectMeta`` receives the object's metadata. With an integer ``spec.replicas``, the
+    kind can be scaled.
 
     Args:
         api_version: The API group and version, such as "example.com/v1".
@@ -62,6 +65,9 @@ def custom_resource(
         served["schema"] = {"openAPIV3Schema": schema}
         if "status" in schema["properties"]:
             served["subresources"] = {"status": {}}
+        if _is_scalable(schema):
+            paths = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
+            served.setdefault("subresources", {})["scale"] = paths
         definition = {
             "apiVersion": "apiextensions.k8s.io/v1",
             "kind": "CustomResourceDefinition",
@@ -78,6 +84,14 @@ def custom_resource(
         return cls
 
     return declare
+
+
+def _is_scalable(schema: Object) -> bool:
+    spec, status = (
+        schema["properties"].get(part, {}).get("properties", {}).get("replicas")
+        for part in ("spec", "status")
+    )
+    return bool(spec) and all(each.get("type") == "integer" for each in (spec, status or spec))
 
 
 @checked
@@ -103,9 +117,13 @@ def _definition(cls: type) -> Object:
 
 
 def resource_name(kind: str | type) -> str:
-    """Return ``plural.version.group`` for a ``custom_resource`` class, and a string unchanged."""
+    """Return ``plural.version.group`` for a resource class, and a string unchanged."""
     if isinstance(kind, str):
         return kind
+    if is_official(kind):
+        if (found := official_kind(kind)) is None:
+            raise TypeError(f"{kind.__name__} is not a served kind: pass a model such as V1Pod")
+        return found.qualified
     spec = _definition(kind)["spec"]
     return f"{spec['names']['plural']}.{spec['versions'][0]['name']}.{spec['group']}"
 
@@ -116,13 +134,22 @@ def is_resource(value: object) -> bool:
 
 
 def to_object(value: object) -> Any:
-    """Copy a manifest as JSON data. A custom resource instance gets its apiVersion and kind."""
+    """Copy a manifest as JSON data. An instance gets its class's apiVersion and kind."""
     if not is_resource(value):
         return to_data(value)
     spec = _definition(type(value))["spec"]
     api_version = f"{spec['group']}/{spec['versions'][0]['name']}"
     header = {"apiVersion": api_version, "kind": spec["names"]["kind"]}
     return {"metadata": {}, **to_data(value), **header}
+
+
+def to_objects(manifests: str | Iterable[object]) -> Iterator[Any]:
+    """Convert each manifest like ``to_object``. A string is YAML, with any number of objects."""
+    for each in [manifests] if isinstance(manifests, str) else manifests:
+        try:
+            yield from parse_manifest(each) if isinstance(each, str) else [to_object(each)]
+        except MalformedManifest as error:
+            raise ValueError(f"a string is not a valid manifest: {error.message}") from None
 
 
 def has_other_status(instance: Any, stored: Object) -> bool:

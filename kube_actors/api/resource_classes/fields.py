@@ -45,8 +45,13 @@ class _PydanticModel(Protocol):
     __pydantic_fields_set__: set[str]
 
 
-Model = attrs.AttrsInstance | _Dataclass | _PydanticModel
-"""An instance of an attrs class, a dataclass or a pydantic model."""
+class _OfficialModel(Protocol):
+    @property
+    def attribute_map(self) -> Mapping[str, str]: ...
+
+
+Model = attrs.AttrsInstance | _Dataclass | _PydanticModel | _OfficialModel
+"""An instance of an attrs class or a dataclass, or a model of pydantic or the official client."""
 
 
 @frozen

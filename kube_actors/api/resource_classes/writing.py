@@ -31,6 +31,7 @@ from uuid import UUID
 from kube_actors.api.resource_classes.codec import below, decode, from_object
 from kube_actors.api.resource_classes.fields import Field, fields_of, is_model, mapping_of, unwrap
 from kube_actors.api.resource_classes.metadata import ObjectMeta
+from kube_actors.api.resource_classes.official import is_official, without_models
 from kube_actors.api.resource_classes.scalars import plain_base, text_form
 from kube_actors.serialization import Malformed
 
@@ -52,6 +53,8 @@ def to_data(value: Any) -> Any:
         return [to_data(item) for item in value]
     if isinstance(value, Mapping):
         return {to_data(key): to_data(item) for key, item in value.items() if item is not None}
+    if is_official(type(value)):
+        return without_models(value)
     if not is_model(type(value)):
         return encode(value, "")
     data = encode(value, type(value).__name__)

@@ -101,6 +101,16 @@ class Merged:
     users: dict[str, Section] = field(factory=dict)
     contexts: dict[str, Section] = field(factory=dict)
 
+    def add(self, document: Document) -> None:
+        """Add a kubeconfig's entries, except for names that are taken. Raises BadKubeconfig."""
+        file = _checked(document)
+        self.sources.append(document.source)
+        if self.current is None and file.text("current-context"):
+            self.current = file
+        self.clusters = _entries(file, "cluster") | self.clusters
+        self.users = _entries(file, "user") | self.users
+        self.contexts = _entries(file, "context") | self.contexts
+
 
 def merge_files(paths: Iterable[Path]) -> Merged:
     """Read the kubeconfig files that exist among ``paths``, and merge them.
@@ -119,13 +129,7 @@ def merge_files(paths: Iterable[Path]) -> Merged:
             if isinstance(error.__cause__, FileNotFoundError):
                 continue
             raise BadKubeconfig(str(error)) from None
-        file = _checked(document)
-        merged.sources.append(str(path))
-        if merged.current is None and file.text("current-context"):
-            merged.current = file
-        merged.clusters = _entries(file, "cluster") | merged.clusters
-        merged.users = _entries(file, "user") | merged.users
-        merged.contexts = _entries(file, "context") | merged.contexts
+        merged.add(document)
     return merged
 
 

@@ -3,6 +3,7 @@
 import os
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 from kube_actors.client.kubeconfig.client_config import ClientConfig, resolve
 from kube_actors.client.kubeconfig.files import (
@@ -18,7 +19,7 @@ SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
 
 def load_config(
-    path: str | Path | None = None,
+    path: str | Path | Mapping[str, Any] | None = None,
     context: str = "",
     *,
     default: str | Path = "~/.kube/config",
@@ -31,7 +32,7 @@ def load_config(
     unset, ``default`` is read.
 
     Args:
-        path: the only file to read; it must exist.
+        path: the only file to read, which must exist, or the content of a kubeconfig.
         context: the context to use instead of the current-context.
         default: the file to read when $KUBECONFIG is unset or empty.
         in_cluster: in a pod, use its service account if neither the caller nor a file selects
@@ -43,9 +44,13 @@ def load_config(
     """
     environ = os.environ if environ is None else environ
     listed = environ.get("KUBECONFIG", "")
-    names = [path] if path else listed.split(os.pathsep) if listed else [default]
-    paths = [Path(os.path.expanduser(name)) for name in dict.fromkeys(names) if name]
-    merged = merge_files(paths)
+    if isinstance(path, Mapping):
+        paths, merged, in_cluster = [], Merged(), False
+        merged.add(Document(dict(path), "the kubeconfig", 0, ""))
+    else:
+        names = [path] if path else listed.split(os.pathsep) if listed else [default]
+        paths = [Path(os.path.expanduser(name)) for name in dict.fromkeys(names) if name]
+        merged = merge_files(paths)
     if context or merged.current:
         if merged.sources:
             return _select(merged, context, environ)

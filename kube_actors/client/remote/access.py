@@ -5,7 +5,9 @@ If they come from an exec plugin, concurrent requests share one run of it.
 
 import os
 import subprocess
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 import anyio
 
@@ -48,6 +50,6 @@ class Access:
         return self.credentials.headers()
 
 
-def find_access(path: str | Path | None = None, context: str = "") -> Access:
+def find_access(path: str | Path | Mapping[str, Any] | None = None, context: str = "") -> Access:
     """Load a kubeconfig and return a context's server and credentials. Raises BadKubeconfig."""
     return Access(load_config(path, context))

@@ -2,10 +2,11 @@
 
 import os
 import re
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import anyio
 import httpx
@@ -41,7 +42,9 @@ _WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 @block
 @checked
 @asynccontextmanager
-async def connect(kubeconfig: str | Path | None = None, context: str = "") -> AsyncIterator[Client]:
+async def connect(
+    kubeconfig: str | Path | Mapping[str, Any] | None = None, context: str = ""
+) -> AsyncIterator[Client]:
     """Open a ``Client`` for the cluster that kubectl would use: ``async with connect() as client``.
 
     The client always acts as the context's user and defaults to the context's namespace. Of the pod
@@ -49,8 +52,9 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
     the connection breaks during a write, the result is a 504 and the outcome is unknown.
 
     Args:
-        kubeconfig: One file. Defaults to the merged files of $KUBECONFIG, then ``~/.kube/config``,
-            then the in-cluster service account.
+        kubeconfig: One file, or its content as a dict, such as ``cluster.kubeconfig``. Defaults to
+            the merged files of $KUBECONFIG, then ``~/.kube/config``, then the in-cluster service
+            account.
         context: The context to use instead of the current-context.
 
     Raises:

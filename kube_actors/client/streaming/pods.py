@@ -1,6 +1,5 @@
-"""kubectl's ``proxy`` and ``run`` for ``Client`` and ``Cluster``."""
+"""kubectl's ``proxy`` and ``run`` for ``Client``."""
 
-from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from urllib.parse import parse_qsl, unquote
@@ -16,29 +15,25 @@ from kube_actors.client.streaming.pod_handle import PodHandle, listening_contain
 from kube_actors.client.streaming.proxied import ProxyResponse, proxied
 from kube_actors.client.streaming.shielding import run_shielded
 from kube_actors.client.streaming.stream import PodStream
-from kube_actors.client.targets import split_target
+from kube_actors.client.targets import namespace_of, split_target
 from kube_actors.client.verbs import Verbs
 from kube_actors.serialization import checked
 
 _REMOVE_S = 5.0
 
 
-class PodStreaming(ABC):
-    """Mixin with the streaming methods that take no existing pod: the HTTP proxy, and a new pod."""
-
-    @property
-    @abstractmethod
-    def _api(self) -> Verbs: ...
+class PodStreaming(Verbs):
+    """The client's streaming methods that take no existing pod: the HTTP proxy, and a new pod."""
 
     @block
     @checked
     @asynccontextmanager
     async def proxy(
         self,
-        namespace: str,
         target: str,
         path: str = "/",
         *,
+        namespace: str | None = None,
         method: str = "GET",
         headers: Mapping[str, str] | None = None,
         body: bytes = b"",
@@ -46,9 +41,9 @@ class PodStreaming(ABC):
         """Send one HTTP request through the API server's proxy. Use with ``async with``.
 
         Args:
-            namespace: The namespace of the pod or Service.
             target: ``pod/web``, ``service/web:80``, ``pod/https:web:8443`` or ``node/node-1``.
             path: The URL path, with its query.
+            namespace: For a target that names none; defaults to the client's.
             method: The HTTP method.
             headers: The request headers.
             body: The request body.
@@ -60,13 +55,16 @@ class PodStreaming(ABC):
             ValueError: ``target`` is not a pod, Service or node.
         """
         named, own, name, _ = split_target(target)
-        kind = await self._api.kind(named) if name else None
+        kind = await self.kind(named) if name else None
         if kind is None or kind.subresource("proxy") is None:
             raise ValueError(
-                f"a target must be pod/name, service/name or node/name, not {target!r}"
+                f"a target must be pod/name, service/name or node/name, not {target!r}: "
+                "write proxy(target, path, namespace=…)"
             )
         path, _, query = path.partition("?")
-        root = object_path(kind, own or namespace, name, "proxy")
+        root = object_path(
+            kind, namespace_of(target, own, namespace) or self.namespace, name, "proxy"
+        )
         request = ApiRequest(
             method.upper(),
             f"{root}/{unquote(path.removeprefix('/'))}",
@@ -75,7 +73,7 @@ class PodStreaming(ABC):
             accept="*/*",
             headers=tuple((headers or {}).items()),
         )
-        async with proxied(self._api.transport, request) as response:
+        async with proxied(self.transport, request) as response:
             yield response
 
     @block
@@ -83,11 +81,11 @@ class PodStreaming(ABC):
     @asynccontextmanager
     async def run_pod(
         self,
-        namespace: str,
         name: str,
         image: str,
         command: Sequence[str] = (),
         *,
+        namespace: str | None = None,
         tty: bool = False,
         timeout_s: float | None = 60.0,
     ) -> AsyncIterator[PodStream]:
@@ -98,10 +96,10 @@ class PodStreaming(ABC):
         status.
 
         Args:
-            namespace: The namespace of the new pod.
             name: The name of the pod and its container.
             image: The container image.
             command: Overrides the image's command.
+            namespace: Defaults to the client's.
             tty: Allocate a terminal.
             timeout_s: How long the container may take to start.
 
@@ -109,6 +107,7 @@ class PodStreaming(ABC):
             TimeoutError: The container did not start in time.
             StatusError: It cannot start, has already ended, or the pod was deleted.
         """
+        namespace = namespace or self.namespace
         spec = {
             "containers": [listening_container(name, image, command, tty)],
             "restartPolicy": "Never",
@@ -119,15 +118,15 @@ class PodStreaming(ABC):
 
         async def create() -> None:
             nonlocal uid
-            uid = (await self._api.create(pod))["metadata"]["uid"]
+            uid = (await self.create(pod))["metadata"]["uid"]
 
         try:
             await run_shielded(create, _REMOVE_S)
-            handle = PodHandle(self._api, name, namespace)
-            await wait_started(self._api, handle, name, timeout_s)
+            handle = PodHandle(self, name, namespace)
+            await wait_started(self, handle, name, timeout_s)
             async with handle.attach(container=name, stdin=True, tty=tty) as stream:
                 yield stream
         finally:
             with anyio.move_on_after(_REMOVE_S, shield=True), suppress(StatusError, ActorError):
                 if uid:
-                    await self._api.delete("pods", name, namespace, uid=uid)
+                    await self.delete("pods", name, namespace, uid=uid)

@@ -161,7 +161,7 @@ class Operations:
         _, namespace, pod = name.split("/")
         while True:
             try:
-                await self._client.evict(namespace, pod, uid=uid)
+                await self._client.evict(pod, namespace=namespace, uid=uid)
             except (StatusError, ActorError) as error:
                 if not await self._exists(namespace, pod, uid):
                     break

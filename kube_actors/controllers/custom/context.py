@@ -41,7 +41,7 @@ class Result:
         requeue_after_s: Reconcile it again after this many seconds, even if nothing changes.
     """
 
-    children: Sequence[Object | Model] | None = None
+    children: Sequence[Object | Model | str] | str | None = None
     status: Mapping[str, Any] | Model | None = None
     requeue_after_s: float | None = None
 

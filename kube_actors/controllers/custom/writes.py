@@ -6,7 +6,7 @@ import orjson
 from attrs import evolve
 
 from kube_actors.api import Kind, Object
-from kube_actors.api.resource_classes import to_data, to_object
+from kube_actors.api.resource_classes import to_data, to_objects
 from kube_actors.controllers.custom.context import Cached
 from kube_actors.controllers.loop import Announce, Delete, Patch, reference_to
 
@@ -61,7 +61,7 @@ def apply_children(
     """
     about = reference_to(owner)
     announce = Announce(about, failed_reason="FailedApply", failed_message="{name}: {error}")
-    for child in map(to_object, children):
+    for child in to_objects(children):
         kind = _kind_of(child, owned)
         meta = child["metadata"]
         namespace = _namespace_of(child, kind, about.namespace)

@@ -193,11 +193,18 @@ class _Signature:
         """Return the arguments to pass on, and their problems. ``keywords`` change in place."""
         positional, named, rest, takes_any = self._parameters
         problems: list[_Problem] = []
+        owner = self._function.__qualname__.removesuffix(".__init__")
+        if len(args) > len(positional) and not rest and len(named) > len(positional):
+            form = [each.name for each in positional if not each.is_self]
+            form += [f"{name}=…" for name, each in named.items() if each not in positional]
+            raise TypeError(
+                f"{owner}() got too many positional arguments: write "
+                f"{owner.rpartition('.')[2]}({', '.join(form)})"
+            )
         for name, value in keywords.items():
             if name in named:
                 keywords[name] = named[name].read(value, problems)
             elif not takes_any:
-                owner = self._function.__qualname__.removesuffix(".__init__")
                 hint = did_you_mean(name, named.keys() - {"self"})
                 raise TypeError(f"{owner}() got an unexpected keyword argument {name!r}{hint}")
         pairs = zip(args, positional + rest * len(args), strict=False)

@@ -219,7 +219,7 @@ async def test_a_silent_node_loses_its_pods_to_another():
             return await pods(p)
 
         (pod,) = await p.until(one_pod)
-        await p.client.bind("default", pod["metadata"]["name"], "a")
+        await p.client.bind(pod["metadata"]["name"], "a")
 
         async def evicted():
             found = await pods(p)

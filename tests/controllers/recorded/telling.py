@@ -88,7 +88,7 @@ async def do(cluster: Cluster, step: str, said: Any) -> None:
             owners = [_reference(await client.get(kind, one, NAMESPACE), said[one]) for one in said]
             await client.patch(kind, name, {"metadata": {"ownerReferences": owners}}, NAMESPACE)
         elif verb == "evict":
-            await client.evict(NAMESPACE, name)
+            await client.evict(name, namespace=NAMESPACE)
         elif verb == "image":
             template = {"spec": {"containers": [{"name": "c", "image": said}]}}
             patch = {"spec": {"template": template}}

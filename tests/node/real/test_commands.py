@@ -174,7 +174,9 @@ def test_a_program_runs_a_pod_and_debugs_it(site: Site) -> None:
     cluster, shell = site.cluster.cluster, ["busybox", "sh"]
 
     async def talk() -> tuple[bytes, bytes]:
-        async with cluster.run_pod(site.namespace, "a", IMAGE, shell, timeout_s=120) as first:
+        async with cluster.run_pod(
+            "a", IMAGE, shell, namespace=site.namespace, timeout_s=120
+        ) as first:
             await first.send(b"sleep 777 & echo up\n")
             up = await first.receive()
             async with cluster.pod("a", site.namespace).debug(IMAGE, shell, target="a") as second:
@@ -189,7 +191,9 @@ def test_a_program_runs_a_pod_and_debugs_it(site: Site) -> None:
 
 def test_a_program_that_is_not_there_never_counts_as_running(site: Site) -> None:
     async def run() -> None:
-        async with site.client.run_pod(site.namespace, "b", IMAGE, ["nope"], timeout_s=120):
+        async with site.client.run_pod(
+            "b", IMAGE, ["nope"], namespace=site.namespace, timeout_s=120
+        ):
             pass
 
     with pytest.raises(StatusError, match=r"container b of pod b has ended with code 128.*nope"):
