@@ -9,7 +9,7 @@ validation: {omitted_files: warn, unrecognized_links: warn, anchors: warn}
 nav:
   - Overview: index.md
   - install.md
-  - Tutorials: [quickstart.md, envtest.md, replace-kind.md, chaos-run.md, operators.md, Write a protocol: lab.md]
+  - Tutorials: [quickstart.md, envtest.md, replace-kind.md, chaos-run.md, operators.md, write-a-controller.md, Write a protocol: lab.md]
   - How-to guides:
       - troubleshooting.md
       - Use a cluster: [embedding.md, pytest.md, connecting.md]

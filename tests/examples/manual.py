@@ -23,6 +23,7 @@ TUTORIALS = (
     "replace-kind.md",
     "chaos-run.md",
     "operators.md",
+    "write-a-controller.md",
     "lab.md",
 )
 """The pages that ``tutorials.py`` runs from the wheel; ``test_recipes.py`` runs the others."""

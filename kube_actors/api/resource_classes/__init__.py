@@ -9,6 +9,7 @@ from kube_actors.api.resource_classes.codec import from_invalid_object, from_obj
 from kube_actors.api.resource_classes.declaration import (
     crd_of,
     custom_resource,
+    definition_of,
     has_other_status,
     is_resource,
     resource_name,
@@ -27,6 +28,7 @@ __all__ = [
     "OwnerReference",
     "crd_of",
     "custom_resource",
+    "definition_of",
     "from_invalid_object",
     "from_object",
     "has_other_status",

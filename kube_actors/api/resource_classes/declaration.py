@@ -101,13 +101,14 @@ def crd_of(cls: type) -> Object:
     Raises:
         TypeError: The class was not declared with ``custom_resource``.
     """
-    definition = deepcopy(_definition(cls))
+    definition = deepcopy(definition_of(cls))
     spec = definition["spec"]  # Of two classes for one kind, the one whose CRD is applied counts.
     register(f"{spec['group']}/{spec['versions'][0]['name']}", spec["names"]["kind"], cls)
     return definition
 
 
-def _definition(cls: type) -> Object:
+def definition_of(cls: type) -> Object:
+    """Return a ``custom_resource`` class's CRD, which the caller must not change."""
     definition: Object | None = getattr(cls, _DEFINITION, None)
     if definition is None:
         raise TypeError(
@@ -124,7 +125,7 @@ def resource_name(kind: str | type) -> str:
         if (found := official_kind(kind)) is None:
             raise TypeError(f"{kind.__name__} is not a served kind: pass a model such as V1Pod")
         return found.qualified
-    spec = _definition(kind)["spec"]
+    spec = definition_of(kind)["spec"]
     return f"{spec['names']['plural']}.{spec['versions'][0]['name']}.{spec['group']}"
 
 
@@ -137,7 +138,7 @@ def to_object(value: object) -> Any:
     """Copy a manifest as JSON data. An instance gets its class's apiVersion and kind."""
     if not is_resource(value):
         return to_data(value)
-    spec = _definition(type(value))["spec"]
+    spec = definition_of(type(value))["spec"]
     api_version = f"{spec['group']}/{spec['versions'][0]['name']}"
     header = {"apiVersion": api_version, "kind": spec["names"]["kind"]}
     return {"metadata": {}, **to_data(value), **header}

@@ -14,7 +14,13 @@ import orjson
 from kube_actors._base.callbacks import USER_ERRORS, check_function, plain_result
 from kube_actors.actor import ActorError, Metrics
 from kube_actors.api import Kind, Kinds, Object, StatusError, UnknownKind, names
-from kube_actors.api.resource_classes import crd_of, from_invalid_object, from_object, resource_name
+from kube_actors.api.resource_classes import (
+    crd_of,
+    from_invalid_object,
+    from_object,
+    is_official,
+    resource_name,
+)
 from kube_actors.client import (
     QUEUE_MEANINGS,
     Client,
@@ -218,7 +224,7 @@ class CustomController:
         return [*map(crd_of, own), *role.account_manifests(self.name, namespace, grants)]
 
     def _classes(self) -> list[type]:
-        return [kind for kind in self._kinds if isinstance(kind, type)]
+        return [kind for kind in self._kinds if isinstance(kind, type) and not is_official(kind)]
 
     def _resource(self, kind: str | type, served: Kinds | None = None) -> role.Resource:
         return role.resource_of(kind, self._classes(), served)

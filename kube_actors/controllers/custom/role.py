@@ -9,7 +9,7 @@ from typing import Final
 from kube_actors._base.frozen import frozen
 from kube_actors._base.near_miss import did_you_mean
 from kube_actors.api import BUILTIN, Kinds, Object, UnknownKind
-from kube_actors.api.resource_classes import crd_of
+from kube_actors.api.resource_classes import definition_of, is_official, resource_name
 
 _RBAC: Final = "rbac.authorization.k8s.io"
 _READ: Final = ("get", "list", "watch")
@@ -66,14 +66,15 @@ def resource_of(kind: str | type, classes: Iterable[type], served: Kinds | None 
     ``served``, the result of discovery, is the last resort: the rules that a test has run under are
     then those of the manifests, if there can be manifests. Raises ValueError.
     """
-    if isinstance(kind, type):
-        spec = crd_of(kind)["spec"]
+    if isinstance(kind, type) and not is_official(kind):
+        spec = definition_of(kind)["spec"]
         return Resource(spec["group"], spec["names"]["plural"], spec["scope"] == "Namespaced")
+    kind = resource_name(kind)
     with suppress(UnknownKind):
         found = BUILTIN.find(kind)
         return Resource(found.group, found.plural, found.namespaced, is_built_in=True)
     for cls in classes:
-        names = crd_of(cls)["spec"]["names"]
+        names = definition_of(cls)["spec"]["names"]
         if kind.lower() in (names["plural"], names["kind"].lower(), *names["shortNames"]):
             return resource_of(cls, ())
     if qualified := _QUALIFIED.fullmatch(kind):
