@@ -184,8 +184,10 @@ async def test_a_call_with_the_namespace_first_changes_no_pod(cluster):
     with pytest.raises(ValueError, match=r"write proxy\(target, path, namespace=…"):
         await cluster.proxy("shop", "pod/web").__aenter__()
     for arguments in (("shop", "web", "nginx"), ("shop", "web", "nginx", ["sh"])):
-        with pytest.raises(TypeError, match=r"command"):
+        with pytest.raises(TypeError, match=r"run_pod\(name, image, command, namespace=…"):
             cluster.run_pod(*arguments)
+    with pytest.raises(TypeError, match=r"order of the arguments is scale\(kind, name, replicas, "):
+        await cluster.scale("deploy", "web", "shop", 3)
     with pytest.raises(ValueError, match="give only one"):
         await cluster.evict("pod/shop/web", namespace="web")
     await cluster.evict("web", namespace="shop")

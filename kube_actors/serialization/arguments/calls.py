@@ -195,12 +195,7 @@ class _Signature:
         problems: list[_Problem] = []
         owner = self._function.__qualname__.removesuffix(".__init__")
         if len(args) > len(positional) and not rest and len(named) > len(positional):
-            form = [each.name for each in positional if not each.is_self]
-            form += [f"{name}=…" for name, each in named.items() if each not in positional]
-            raise TypeError(
-                f"{owner}() got too many positional arguments: write "
-                f"{owner.rpartition('.')[2]}({', '.join(form)})"
-            )
+            raise TypeError(f"{owner}() got too many positional arguments: write {self._form()}")
         for name, value in keywords.items():
             if name in named:
                 keywords[name] = named[name].read(value, problems)
@@ -208,8 +203,21 @@ class _Signature:
                 hint = did_you_mean(name, named.keys() - {"self"})
                 raise TypeError(f"{owner}() got an unexpected keyword argument {name!r}{hint}")
         pairs = zip(args, positional + rest * len(args), strict=False)
+        had_problems = bool(problems)
         read = tuple(parameter.read(value, problems) for value, parameter in pairs)
+        if problems and not had_problems and "namespace" in named and len(args) > 3:
+            # Among three names or more, a wrong type usually comes from a wrong order.
+            name, text = problems[0]
+            problems[0] = _Problem(name, f"{text}; the order of the arguments is {self._form()}")
         return read + args[len(read) :], problems
+
+    def _form(self) -> str:
+        """Return the form of a call, as in ``evict(name, namespace=…)``."""
+        positional, named, _, _ = self._parameters
+        form = [each.name for each in positional if not each.is_self]
+        form += [f"{name}=…" for name, each in named.items() if each not in positional]
+        name = self._function.__qualname__.removesuffix(".__init__").rpartition(".")[2]
+        return f"{name}({', '.join(form)})"
 
 
 def _resolved(annotation: Any, module: dict[str, Any]) -> Any:
