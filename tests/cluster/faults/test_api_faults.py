@@ -7,6 +7,7 @@ import pytest
 
 from kube_actors import Cluster, FaultRule
 from kube_actors.api import StatusError
+from kube_actors.client import Informer
 from kube_actors.client.remote import connect
 from kube_actors.faults import KINDS
 from tests.cluster.few_controllers import only
@@ -190,6 +191,22 @@ async def test_drop_bookmark_reaches_an_in_process_watch(rules, expected):
         async with watch as events:
             await cluster.client.create(config_map("a"))
             assert {event.type async for event in events} == expected
+
+
+@pytest.mark.parametrize("fault", [name for name, kind in KINDS.items() if kind.allowed])
+async def test_an_in_process_informer_catches_up_after_each_allowed_fault(fault):
+    async with Cluster(1, 0, controllers=only(), listen=None) as cluster:
+        await cluster.client.apply([config_map("a"), config_map("b")])
+        informer = Informer(cluster.client.acting_as("ann", ADMINS), "configmaps")
+        cluster.faults.inject(FaultRule(fault, every=1 + KINDS[fault].of_events, times=3))
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(informer.run)
+            await informer.wait_synced()
+            await cluster.client.create(config_map("c"))
+            await cluster.client.delete("configmaps", "a")
+            await anyio.sleep(60)
+            assert [name for name in "abc" if informer.get("default", name)] == ["b", "c"]
+            tasks.cancel_scope.cancel()
 
 
 async def test_a_read_that_is_always_lost_ends_with_503():
