@@ -202,6 +202,7 @@ RAW_WRITERS = {
     "cli/next_commands.py": {"rmdir", "unlink", "write_private"},
     "cli/operators/file_options.py": {"write_private"},
     "cluster/assembly.py": {"remove_tree"},
+    "cluster/kind_replacement/baseline.py": {"remove_tree"},
     "cluster/kind_replacement/environment.py": {"write_private"},
     "cluster/kind_replacement/hiding.py": {"touch"},
     "cluster/stand_ins/kind/engines.py": {"write_bytes"},
@@ -213,7 +214,6 @@ RAW_WRITERS = {
     "campaign/charts/values_files.py": {"remove_tree", "write_private"},
     "operators/run/operator_run.py": {"rmtree"},
     "operators/run_cache/entries.py": {"remove_tree", "write_private"},
-    "testing/baseline.py": {"remove_tree"},
     "testing/default_cluster.py": {"write_bytes"},
     # Our state in a data directory.
     "cluster/addresses/claiming.py": {"unlink"},

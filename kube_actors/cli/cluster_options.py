@@ -37,7 +37,7 @@ from kube_actors.cluster import (
     stored_node_count,
     sweep_scratch,
 )
-from kube_actors.cluster.kind_replacement import machine_runtime
+from kube_actors.cluster.kind_replacement import Resets, machine_runtime
 from kube_actors.cluster.processes import DISK_LOOP_S
 from kube_actors.serialization import InputError, expand_home
 
@@ -160,11 +160,12 @@ class ClusterOptions:
     async def serve_extras(
         self, cluster: Cluster, directory: Path, stack: AsyncExitStack
     ) -> list[str]:
-        """Serve the etcd API and the dashboard if they were asked for; return their addresses.
+        """Serve resets, and the etcd API and the dashboard if asked for; return their addresses.
 
         From now on, images that cannot start are reported on standard error.
         """
         await stack.enter_async_context(self.reporting_images(cluster))
+        cluster._current_run("reset").keep_or_reset = Resets(cluster).answer
         lines: list[str] = []
         if listen := listen_of(self._values):
             serving = serve_cluster(cluster, listen, directory / "etcd")

@@ -21,7 +21,7 @@ from kube_actors.cli.examples import examples
 from kube_actors.cli.images import images
 from kube_actors.cli.lab import lab
 from kube_actors.cli.operators import test, trace
-from kube_actors.cli.output import echo_report, exit_with, guarded_output
+from kube_actors.cli.output import echo, echo_report, exit_with, guarded_output
 from kube_actors.cli.pki import pki
 from kube_actors.cli.sections import SectionedGroup
 from kube_actors.cli.servers import master, node, run, serve, up
@@ -104,6 +104,7 @@ class Commands(SectionedGroup):
     sections={
         "Get started": ("demo", "examples", "doctor"),
         "Start a cluster": ("up", "run"),
+        "Reset a cluster between tests": ("keep", "reset"),
         "Find bugs": ("chaos", "test", "lab", "sim"),
         "Inspect and administer a cluster": ("status", "top", "trace", "store", "images"),
         "Run a cluster as several processes": ("pki", "master", "node"),
@@ -142,6 +143,29 @@ def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
     if watch:
         watch_status(kubeconfig)
     show_status(kubeconfig, output)
+
+
+@main.command()
+@kubeconfig_option
+def keep(kubeconfig: Kubeconfig) -> None:
+    """Save a cluster's present objects as the state to which `reset` returns."""
+    from kube_actors.cli.remote import request_json
+
+    request_json(kubeconfig, "keep", {})
+    echo("kept the cluster's objects")
+
+
+@main.command()
+@kubeconfig_option
+def reset(kubeconfig: Kubeconfig) -> None:
+    """Heal all faults, and undo every change to a cluster's objects since `keep`.
+
+    It works on a cluster of `run` or `up` whose store is in memory.
+    """
+    from kube_actors.cli.remote import request_json
+
+    request_json(kubeconfig, "reset", {})
+    echo("reset the cluster")
 
 
 store.add_command(serve)

@@ -24,7 +24,7 @@ from kube_actors.client.kubeconfig import (
 
 TIMEOUT_S = 10.0
 STORE_TIMEOUT_S = 60.0
-"""For store commands, whose own timeouts must end first, because they name the cause."""
+"""For store commands and resets, whose own timeouts must end first, because they name the cause."""
 _ERROR_BYTES_MAX = 1 << 16
 
 
@@ -102,7 +102,7 @@ def _answered(
         raise CannotReach(str(error)) from None
     path = what if what.startswith("/") else f"/debug/kube-actors/{what}"
     payload = None if body is None else json.dumps(body).encode()
-    timeout_s = STORE_TIMEOUT_S if what.startswith("store/") else TIMEOUT_S
+    timeout_s = STORE_TIMEOUT_S if what.startswith(("store/", "keep", "reset")) else TIMEOUT_S
     with ExitStack() as cleanup:
         try:
             response = cleanup.enter_context(

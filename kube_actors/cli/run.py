@@ -37,6 +37,7 @@ from kube_actors.cluster.kind_replacement import (
     prepare_for_tests,
     require_hiding,
     temporary_kubeconfig,
+    write_launcher,
     write_temporary_kubeconfig,
 )
 from kube_actors.host import (
@@ -61,7 +62,8 @@ def run_command(
     *, command: Sequence[str], backend: str, skip_idle: bool, **options: Any
 ) -> NoReturn:
     """Run the command in a new cluster, and exit with its exit code; 1 if the store is broken."""
-    if shutil.which(command[0]) is None and not command[0] == options["tool"] == "kind":
+    is_provided = command[0] == "kube-actors" or command[0] == options["tool"] == "kind"
+    if shutil.which(command[0]) is None and not is_provided:
         exists = bool(os.path.dirname(command[0])) and os.path.exists(command[0])
         problem = "is not executable" if exists else "was not found: check its name and $PATH"
         echo(f"error: the command {command[0]!r} {problem}", err=True)
@@ -136,7 +138,7 @@ class _Run:
         from kube_actors.cluster.stand_ins import serving
 
         async with serving(tool, kubeconfig, _say, self._hiding) as environment:
-            await self._execute(environment, None)
+            await self._execute(environment, None, kubeconfig.parent)
         if tool.unused:
             _say(f"not tested: {tool.unused}")
             self.exit_code = self.exit_code or 2
@@ -158,9 +160,8 @@ class _Run:
             visible = named if named and not self._hiding.hides(named) else None
             environment = _environment(cluster, visible, kubeconfig)
             written = _content(kubeconfig)
-            await self._execute(
-                environment, cluster.wiring.fabric if options["pod_access"] else None
-            )
+            network = cluster.wiring.fabric if options["pod_access"] else None
+            await self._execute(environment, network, kubeconfig.parent)
             if named and _content(kubeconfig) != written:
                 advice = ". To change that file, pass it to kubectl with --kubeconfig"
                 _say(
@@ -171,10 +172,15 @@ class _Run:
             await wait_for_store(cluster)
             self._forward = forward
 
-    async def _execute(self, environment: dict[str, str], network: ClusterNetwork | None) -> None:
+    async def _execute(
+        self, environment: dict[str, str], network: ClusterNetwork | None, scratch: Path
+    ) -> None:
         await anyio.lowlevel.checkpoint()
         with ExitStack() as stack:
             with as_failure(OSError, prefix=f"cannot run {self._command[0]!r}: "):
+                if os.name == "posix":
+                    paths = write_launcher(scratch / "launcher"), *os.get_exec_path(environment)
+                    environment = environment | {"PATH": os.pathsep.join(map(str, paths))}
                 if runs_processes():
                     process = self._start_below_init(environment, network, stack)
                 else:

@@ -36,6 +36,7 @@ AsgiApp = Callable[[Scope, Receive, Send], Awaitable[None]]
 DebugHandler = Callable[[str, object], Awaitable[dict[str, Any] | AsyncIterator[bytes]]]
 
 DEBUG_PREFIX = "/debug/kube-actors/"
+NO_RESETS = "only a cluster that `kube-actors run` or `kube-actors up` itself starts can be reset"
 SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
 PINNED_MASTER = "kube_actors.pinned_master"
 """An ASGI extension: only the master with its ``number`` may answer the request."""

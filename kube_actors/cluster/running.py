@@ -1,7 +1,7 @@
 """``RunningCluster``: the parts of a cluster that runs, all of which exist from the start."""
 
 import logging
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import (
     ExitStack,
 )
@@ -31,7 +31,7 @@ from kube_actors.cluster.keys import (
     ADMIN_USER,
     ClusterKeys,
 )
-from kube_actors.cluster.load_balancer import ApiLoadBalancer
+from kube_actors.cluster.load_balancer import NO_RESETS, ApiLoadBalancer
 from kube_actors.cluster.mirror import Mirror
 from kube_actors.cluster.plan import ClusterPlan
 from kube_actors.cluster.readiness import (
@@ -115,6 +115,8 @@ class RunningCluster:
         self.monitor = self._monitor() if plan.protocol else None
         self.programs: ProgramWiring | None = None
         """The simulated network, once ``program_wiring`` has been asked for it."""
+        self.keep_or_reset: Callable[[str], Awaitable[None]] | None = None
+        """Serves the commands ``keep`` and ``reset``. Only ``run`` and ``up`` set it."""
         self._administration = StoreAdministration(
             actor, config.masters, partial(plan.disks.rebuild, faults), lambda: faults.troubles
         )
@@ -227,6 +229,12 @@ class RunningCluster:
             return await self.status()
         if what in InspectionHandler.QUESTIONS:
             return await self._lookout.answer(what, body)
+        if what in ("keep", "reset"):
+            REQUESTS.read(Nothing, body)
+            if self.keep_or_reset is None:
+                raise ValueError(NO_RESETS)
+            await self.keep_or_reset(what)
+            return {}
         if what == "chaos/faults":
             return change_faults(self.faults, REQUESTS.read(FaultChange, body))
         if what == "chaos":

@@ -7,7 +7,7 @@ from typing import Any
 import anyio
 
 from kube_actors.cluster import Cluster
-from kube_actors.testing.baseline import Baseline, NotRestored
+from kube_actors.cluster.kind_replacement import Baseline, NotRestored
 from kube_actors.testing.clusters import DEFAULTS, is_in_memory
 from kube_actors.testing.shared_loop import IdleCluster, SharedLoop
 

@@ -37,10 +37,9 @@ from kube_actors.cluster import (
     PreferPrivate,
     RuntimeName,
 )
-from kube_actors.cluster.kind_replacement import OWN_KUBECONFIG, client_environment
+from kube_actors.cluster.kind_replacement import OWN_KUBECONFIG, Baseline, client_environment
 from kube_actors.host import keep_on_fork
 from kube_actors.serialization import Duration, checked
-from kube_actors.testing.baseline import Baseline
 from kube_actors.testing.blocking_client import BlockingClient, BlockingVerbs
 from kube_actors.testing.blocking_faults import BlockingFaults
 from kube_actors.testing.proxies import Blocking, awaited, call_through, entered, sparing_loop

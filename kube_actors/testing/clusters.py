@@ -5,7 +5,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from types import TracebackType
 from typing import Any, Self
 
-from kube_actors.testing.baseline import Baseline, NotRestored
+from kube_actors.cluster.kind_replacement import Baseline, NotRestored
 from kube_actors.testing.blocking import BlockingCluster
 
 DEFAULTS: Mapping[str, Any] = {"masters": 1, "nodes": 1, "runtime": "simulated"}

@@ -15,7 +15,7 @@ from kube_actors.testing.asyncio_fixtures import loop_scope
 
 if TYPE_CHECKING:
     from kube_actors.cluster import Cluster
-    from kube_actors.testing.baseline import Baseline
+    from kube_actors.cluster.kind_replacement import Baseline
 
 _ASYNCIO_RUNNER = "_function_scoped_runner"
 """pytest-asyncio's private fixture for a per-test event loop. Without it, no cluster is reused."""

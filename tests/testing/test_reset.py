@@ -10,8 +10,8 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.api import StatusError, UnknownKind
+from kube_actors.cluster.kind_replacement import Baseline
 from kube_actors.testing import BlockingCluster
-from kube_actors.testing.baseline import Baseline
 from kube_actors.testing.clusters import Clusters
 
 TEMPLATE = "{metadata: {labels: {app: web}}, spec: {containers: [{name: c, image: any}]}}"

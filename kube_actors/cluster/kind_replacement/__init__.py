@@ -3,13 +3,16 @@
 Unmodified clients find the cluster through the environment. Their first request comes after the
 cluster's default objects exist, and no pod runs without namespaces unless the user has asked.
 A command finds the test cluster in place of the user's own, or does not start.
+Between tests, the cluster can be reset to a baseline.
 """
 
+from kube_actors.cluster.kind_replacement.baseline import Baseline, NotRestored
 from kube_actors.cluster.kind_replacement.environment import (
     OWN_KUBECONFIG,
     client_environment,
     command_environment,
     temporary_kubeconfig,
+    write_launcher,
     write_temporary_kubeconfig,
 )
 from kube_actors.cluster.kind_replacement.hiding import (
@@ -19,6 +22,7 @@ from kube_actors.cluster.kind_replacement.hiding import (
     hide_credentials,
     require_hiding,
 )
+from kube_actors.cluster.kind_replacement.resets import Resets
 from kube_actors.cluster.kind_replacement.start import (
     describe_cluster,
     describe_pods,
@@ -32,7 +36,10 @@ from kube_actors.cluster.kind_replacement.start import (
 __all__ = [
     "ALLOW_OWN_CLUSTERS",
     "OWN_KUBECONFIG",
+    "Baseline",
     "Hiding",
+    "NotRestored",
+    "Resets",
     "client_environment",
     "command_environment",
     "describe_cluster",
@@ -46,5 +53,6 @@ __all__ = [
     "require_hiding",
     "temporary_kubeconfig",
     "wait_for_defaults",
+    "write_launcher",
     "write_temporary_kubeconfig",
 ]

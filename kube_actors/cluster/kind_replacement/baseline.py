@@ -17,8 +17,8 @@ from attrs import define
 from kube_actors.actor import Child
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.api import BUILTIN
-from kube_actors.cluster import Cluster
-from kube_actors.cluster.kind_replacement import wait_for_defaults
+from kube_actors.cluster.cluster import Cluster
+from kube_actors.cluster.kind_replacement.start import wait_for_defaults
 from kube_actors.serialization import remove_tree
 from kube_actors.store import Store
 from kube_actors.store.messages import DeleteRange, KeyValue, Put, Range, Txn

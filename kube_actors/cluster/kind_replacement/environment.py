@@ -1,6 +1,8 @@
 """The kubeconfig and the environment variables through which clients find a test cluster."""
 
 import os
+import shlex
+import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -66,6 +68,23 @@ def write_temporary_kubeconfig(path: Path, kubeconfig: Mapping[str, Any]) -> Pat
 
     write_private(path, dump_yaml(kubeconfig).encode())
     return path
+
+
+def write_launcher(directory: Path) -> Path:
+    """Create a directory for ``$PATH`` that holds only this installation's ``kube-actors``.
+
+    Its own directory would also shadow the suite's ``python`` and ``pytest``. The launcher ignores
+    ``$PYTHONPATH`` and ``$PYTHONHOME``, which may be set for the suite's Python. Raises OSError.
+    """
+    program = (
+        f"import sys; sys.path[:] = {list(map(os.path.abspath, sys.path))!a}; "
+        "from kube_actors.cli import main; sys.exit(main(prog_name='kube-actors'))"
+    )
+    command = shlex.join([sys.executable, "-E", "-P", "-c", program])
+    directory.mkdir()
+    write_private(directory / "kube-actors", os.fsencode(f'#!/bin/sh\nexec {command} "$@"\n'))
+    (directory / "kube-actors").chmod(0o700)
+    return directory
 
 
 @contextmanager

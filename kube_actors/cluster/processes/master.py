@@ -66,7 +66,12 @@ from kube_actors.cluster.directory import (
 from kube_actors.cluster.faults import Machine, SharedFaults, cached
 from kube_actors.cluster.health.health import Health
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, cluster_number
-from kube_actors.cluster.load_balancer import ApiLoadBalancer, advertised_address, connect_host
+from kube_actors.cluster.load_balancer import (
+    NO_RESETS,
+    ApiLoadBalancer,
+    advertised_address,
+    connect_host,
+)
 from kube_actors.cluster.master import MasterPlan, run_master
 from kube_actors.cluster.processes.chaos import Coordinator, run_agent
 from kube_actors.cluster.processes.discovery import run_announcer
@@ -405,6 +410,8 @@ class MasterProcess(anyio.AsyncContextManagerMixin):
             return await self._lookout.answer(what, body)
         if what in ("chaos", "chaos/faults"):
             return await self._coordinator.handle(what, body)
+        if what in ("keep", "reset"):
+            raise ValueError(NO_RESETS)
         raise ValueError(f"unknown path {what!r}: use status or store/VERB")
 
 
