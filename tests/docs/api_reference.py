@@ -35,6 +35,7 @@ CORE_API = {
     ),
     "Extend the cluster": (
         *("plugins.CustomController", "plugins.Context", "plugins.Result"),
+        "plugins.ControllerHealth",
         *("plugins.custom_resource", "plugins.crd_of", "plugins.SchedulerPlugin"),
         *("plugins.Mutating", "plugins.Validating", "plugins.Container"),
     ),
