@@ -68,7 +68,7 @@ ASKED: list[tuple[Ask, type[Exception], str]] = [
     (lambda c: c.client.apply([MAP, None]), TypeError, "manifest takes"),  # type: ignore[list-item]
     (lambda c: c.client.apply({"a": object()}), TypeError, "JSON-serializable"),
     (lambda c: c.client.apply("no/such/place"), FileNotFoundError, "no/such/place"),
-    (lambda c: c.client.create("x"), TypeError, "obj takes a dict"),  # type: ignore[arg-type]
+    (lambda c: c.client.create(3), TypeError, "obj takes"),  # type: ignore[arg-type]
     (lambda c: c.client.create({}), ValueError, "Object 'apiVersion' is missing"),
     (lambda c: c.client.create({**MAP, "metadata": 3}), TypeError, "must be a dict, not 3"),
     (lambda c: c.client.update({**MAP, "metadata": {}}), ValueError, "may not be empty"),
@@ -84,8 +84,8 @@ ASKED: list[tuple[Ask, type[Exception], str]] = [
     (lambda c: c.client.delete("cm", None), TypeError, "name takes a string"),  # type: ignore[arg-type]
     (lambda c: c.client.pod("").logs(), ValueError, "resource name may not be empty"),
     (lambda c: c.wait_for("a", "create"), ValueError, "a target must be kind/name"),
-    (lambda c: c.wait_for(3, "create"), TypeError, "target takes a string"),  # type: ignore[arg-type]
-    (lambda c: c.wait_for("cm/a", 3), TypeError, "condition takes a string"),  # type: ignore[arg-type]
+    (lambda c: c.wait_for(3, "create"), TypeError, "target takes a Kind"),  # type: ignore[arg-type]
+    (lambda c: c.wait_for("cm/a", 3), TypeError, "takes a string, a function"),  # type: ignore[arg-type]
     (lambda c: c.wait_for("cm/a", "x", timeout_s="x"), TypeError, "timeout_s takes seconds"),  # type: ignore[arg-type]
     (lambda c: c.rebuild_store(2), ValueError, "there is no master 2"),
 ]

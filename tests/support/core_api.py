@@ -15,7 +15,7 @@ from tests.docs.api_reference import CORE_API, resolve
 CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
 
 MADE_BY_THE_LIBRARY = {
-    "Summary",
+    *("Summary", "ControllerHealth"),
     *("Client", "PodHandle", "JobResult", "Faults", "FaultHandle", "Context", "Container"),
 }
 CALLED_BY_THE_LIBRARY = {

@@ -12,7 +12,7 @@ from typing import Any
 
 import anyio
 import orjson
-from attrs import define
+from attrs import define, field
 
 from kube_actors.actor import Child
 from kube_actors.actor.loop import run_in_thread
@@ -52,12 +52,12 @@ class Baseline:
     ``node_files`` has the nodes' directories of host paths that were in use already.
     """
 
-    values: Mapping[bytes, KeyValue]
-    revisions: dict[bytes, int]
+    values: Mapping[bytes, KeyValue] = field(repr=False)
+    revisions: dict[bytes, int] = field(repr=False)
     actors: Mapping[str, Child]
     namespace: str
     runs_dns: bool
-    snapshot: bytes | None
+    snapshot: bytes | None = field(repr=False)
     node_files: frozenset[Path]
 
     @classmethod
@@ -215,7 +215,7 @@ def _is_same(current: KeyValue, kept: KeyValue | None) -> bool:
     if kept is None or current.value == kept.value:
         return kept is not None
     now, then = _metadata(current), _metadata(kept)
-    return all(now.get(field) == then.get(field) for field in ("uid", "deletionTimestamp"))
+    return all(now.get(key) == then.get(key) for key in ("uid", "deletionTimestamp"))
 
 
 def _without_dependents(kvs: list[KeyValue], owners: set[str | None]) -> Iterator[KeyValue]:

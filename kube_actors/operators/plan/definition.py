@@ -244,7 +244,7 @@ def _group(obj: Object) -> str:
 
 
 def _as_iterable(value: Any) -> Iterable[Any]:
-    is_one = isinstance(value, str | Path | dict) or callable(value) or is_resource(value)
+    is_one = isinstance(value, str | dict) or is_resource(value) or not isinstance(value, Iterable)
     return [value] if is_one else value
 
 
