@@ -524,5 +524,5 @@ def test_nothing_waits_for_a_thread_of_the_hosts_pools() -> None:
     assert {relative(path) for path in embedded if pooled.search(path.read_text("utf-8"))} == {
         "kube_actors/actor/loop/threads.py",
         "kube_actors/cluster/entry_point.py",  # Only in the advice of an error.
-        "kube_actors/controllers/custom/controller.py",  # It has a limiter of its own.
+        "kube_actors/controllers/custom/adapter.py",  # It has a limiter of its own.
     }

@@ -1,23 +1,18 @@
-"""``CustomController``: adapts a user's reconcile function to the shared reconcile loop."""
+"""``CustomController``: a user's controller, its manifests, and the ways to run it."""
 
-import inspect
-import logging
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import Any, TypeVar, overload
 
 import anyio
 import attrs
-import orjson
 
-from kube_actors._base.callbacks import USER_ERRORS, check_function, plain_result
+from kube_actors._base.callbacks import check_function
 from kube_actors.actor import ActorError, Metrics
 from kube_actors.api import Kind, Kinds, Object, StatusError, UnknownKind, names
 from kube_actors.api.resource_classes import (
     crd_of,
-    from_invalid_object,
-    from_object,
     is_official,
     resource_name,
 )
@@ -28,37 +23,25 @@ from kube_actors.client import (
     EventRecorder,
     FailureLog,
     LeaderElector,
-    is_denial,
-    with_missing_rule,
 )
 from kube_actors.controllers import loop
 from kube_actors.controllers.config import EXPECTATIONS_TIMEOUT_S
 from kube_actors.controllers.custom import role
-from kube_actors.controllers.custom.children import Children
-from kube_actors.controllers.custom.context import OWNER_INDEX, Cached, Context, Result, cached
-from kube_actors.controllers.custom.health import ControllerHealth, Watchdog
-from kube_actors.controllers.custom.hot_loops import HOT_RECONCILES, Reconciled, caused, warning
-from kube_actors.controllers.custom.identity import grant, own_client
-from kube_actors.controllers.custom.writes import (
-    set_finalizers,
-    set_status,
+from kube_actors.controllers.custom.adapter import (
+    Adapter,
+    MapToKeys,
+    Reconcile,
+    Settings,
+    UpdatePredicate,
 )
+from kube_actors.controllers.custom.health import ControllerHealth
+from kube_actors.controllers.custom.identity import grant, own_client
 from kube_actors.serialization import checked
 
-logger = logging.getLogger(__name__)
-
 T = TypeVar("T")
-Reconcile = Callable[[T, Context], Result | Awaitable[Result | None] | None]
-MapToKeys = Callable[[Any], Iterable[str]]
-UpdatePredicate = Callable[[Object, Object], bool]
 PolicyRule = Mapping[str, Sequence[str]]
 
 _DISCOVERY_DELAYS_S = (0.1, 0.2, 0.4, 0.8, 1.5, 2.0)
-_SLOW_S = 0.25
-"""A plain function that holds the event loop for this long is reported."""
-_HOT_REQUEUE_S = 0.05
-_QUIET_FAILURES = ("Conflict", "ReconcileError")
-"""A conflict only means a stale cache, and an exception is logged where it is caught."""
 
 
 @checked
@@ -288,7 +271,8 @@ class CustomController:
             kinds = {each: await _served(client, each, failures) for each in self._kinds}
             grant(client, self._grants(client.kinds))
             recorder = EventRecorder(client, f"{self.name}-controller", client.actor.clock)
-            definition = _Adapter(self, client, kinds, failures, recorder).definition()
+            settings = Settings(*(getattr(self, each.name) for each in attrs.fields(Settings)))
+            definition = Adapter(settings, client, kinds, failures, recorder).definition()
             await loop.run_loop(
                 definition, client, client, metrics, EXPECTATIONS_TIMEOUT_S, recorder=recorder
             )
@@ -310,215 +294,3 @@ async def _served(client: Client, kind: str | type, failures: FailureLog) -> Kin
         else:
             failures.clear(task)
             return found
-
-
-class _Adapter:
-    """Builds the loop's ``Controller`` for a ``CustomController`` whose kinds are resolved."""
-
-    def __init__(
-        self,
-        custom: CustomController,
-        client: Client,
-        kinds: Mapping[str | type, Kind],
-        failures: FailureLog,
-        recorder: EventRecorder,
-    ) -> None:
-        self._failures = failures
-        self._recorder = recorder
-        self._custom = custom
-        self._client = client
-        self._kind = kinds[custom.kind]
-        self._owns = [kinds[each] for each in custom.owns]
-        self._mapped = {kinds[each]: (each, to) for each, to in custom.watches.items() if to}
-        self._watched = {kind.qualified: kind for kind in kinds.values()}
-        self._children = Children(client, self._owns, custom.name, custom.namespace)
-        self._threads = anyio.CapacityLimiter(custom.workers)
-        self._reported_slow = False
-
-    def definition(self) -> loop.Controller[Any]:
-        watches = tuple(
-            loop.Watch(
-                name,
-                cached,
-                partial(self._keys, kind),
-                {OWNER_INDEX: loop.attribute_index("owner_uid")},
-                namespace=self._custom.namespace if kind.namespaced else None,
-            )
-            for name, kind in self._watched.items()
-        )
-        name, workers = self._custom.name, self._custom.workers
-        return loop.Controller(
-            name, "", watches, self._gather, self._reconcile, workers, on_failure=self._log_failure
-        )
-
-    def _keys(
-        self, kind: Kind, _view: loop.View, old: Cached | None, new: Cached | None
-    ) -> Iterable[str]:
-        keys = list(self._children.changed(old, new))
-        triggers = kind == self._kind and self._triggers(old, new)
-        for record in filter(None, (old, new)):
-            namespace = record.namespace if self._kind.namespaced else ""
-            if triggers:
-                keys.append(loop.key_of(namespace, record.name))
-            if kind in self._owns and record.owner_kind == self._kind.kind:
-                keys.append(loop.key_of(namespace, record.owner_name))
-            if kind in self._mapped:
-                found = self._map(kind, record)
-                keys += (key if "/" in key else loop.key_of(namespace, key) for key in found)
-        return dict.fromkeys(keys)
-
-    def _triggers(self, old: Cached | None, new: Cached | None) -> bool:
-        custom = self._custom
-        if custom.predicate is None or old is None or new is None:
-            return True
-        objects = orjson.loads(old.json), orjson.loads(new.json)
-        had, has = (custom.finalizer in obj["metadata"].get("finalizers", ()) for obj in objects)
-        # The first reconcile follows the write of the finalizer, so no predicate may hide that.
-        if (old.uid, old.deleting, had) != (new.uid, new.deleting, has):
-            return True
-        try:
-            return bool(plain_result("predicate", custom.predicate(*objects)))
-        except USER_ERRORS:
-            logger.exception("controller %s: its predicate raised on %s", custom.name, new.name)
-            return True
-
-    def _log_failure(self, key: str, failure: loop.Failure) -> None:
-        if is_denial(failure.message):
-            now_s = self._client.actor.clock.monotonic()
-            self._failures.failed(f"reconcile {key}", failure.message, now_s)
-        elif failure.reason not in _QUIET_FAILURES:
-            write = " ".join(filter(None, (failure.verb, failure.kind, failure.name)))
-            text = "controller %s could not %s for %s, and will retry: %s"
-            logger.warning(text, self._custom.name, write, key, failure.message)
-
-    def _map(self, kind: Kind, record: Cached) -> list[str]:
-        given, function = self._mapped[kind]
-        try:
-            found = function(from_object(given, orjson.loads(record.json))) or ()
-            return [found] if isinstance(found, str) else [str(key) for key in found]
-        except USER_ERRORS:
-            text = "controller %s: its watches function for %s raised on %s"
-            logger.exception(text, self._custom.name, kind.plural, record.name)
-            return []
-
-    def _gather(self, view: loop.View, key: str) -> tuple[loop.View, Cached] | None:
-        record = view.get(self._kind.qualified, *loop.split_key(key))
-        if record is None:
-            self._failures.clear(f"reconcile {key}")
-            return None
-        return view, record
-
-    async def _reconcile(
-        self, state: tuple[loop.View, Cached], round_: loop.Round
-    ) -> tuple[loop.Effect, ...]:
-        (view, record), custom = state, self._custom
-        key = loop.key_of(record.namespace, record.name)
-        if round_.failure is None or not is_denial(round_.failure.message):
-            self._failures.clear(f"reconcile {key}")
-        obj = orjson.loads(record.json)
-        finalizers = obj["metadata"].get("finalizers") or []
-        function: Reconcile[Any] | None = custom.reconcile
-        if record.deleting:
-            function = custom.finalize if custom.finalizer in finalizers else None
-        elif custom.finalize and custom.finalizer not in finalizers:
-            return (set_finalizers(self._kind, record, [*finalizers, custom.finalizer]),)
-        copy = orjson.loads(record.json)
-        context = Context(
-            copy, view, self._watched, round_, self._client, in_thread=custom.blocking
-        )
-        children = [child for _, child in self._children.of(view, record.uid)]
-        began_s = anyio.current_time()
-        try:
-            result, awaited = await self._call(function, record, context)
-            effects = await self._effects(view, record, obj, result)
-        except USER_ERRORS as error:
-            message = f"{type(error).__name__}: {error}"
-            if round_.failure is None or round_.failure.message != message:
-                logger.exception("controller %s failed on %s, and will retry", custom.name, key)
-            context.event("ReconcileError", with_missing_rule(message), "Warning")
-            return (*context.events, loop.Fail("ReconcileError", message))
-        this = Reconciled(
-            began_s,
-            anyio.current_time(),
-            record.resource_version,
-            obj["metadata"].get("generation", 0),
-            sum(child.resource_version for child in children),
-            sum(child.spec_digest for child in children),
-            bool(effects),
-            awaited,
-            result.requeue_after_s,
-        )
-        effects += self._follow_up(context, round_, this)
-        return (*context.events, *effects)
-
-    async def _call(
-        self, function: Reconcile[Any] | None, record: Cached, context: Context
-    ) -> tuple[Result, bool]:
-        """Call a user's function; return its result, and whether it ran in a thread or awaited."""
-        if function is None:
-            return Result(), False
-        custom = self._custom
-        convert = from_invalid_object if record.deleting else from_object
-        call: Callable[[], object] = partial(
-            function, convert(custom.kind, context.object), context
-        )
-        awaited = custom.blocking and not inspect.iscoroutinefunction(function)
-        if awaited:
-            # A thread cannot be cancelled, and must not hold up a shutdown or a failover.
-            with self._watchdog(context).watching():
-                result = await anyio.to_thread.run_sync(
-                    call, abandon_on_cancel=True, limiter=self._threads
-                )
-        else:
-            began_s = anyio.current_time()
-            result = call()
-            if (held_s := anyio.current_time() - began_s) > _SLOW_S and not self._reported_slow:
-                self._reported_slow = True
-                text = "controller %s held the event loop for %.1f s: pass blocking=True"
-                logger.warning(text, custom.name, held_s)
-        if inspect.isawaitable(result):
-            with self._watchdog(context).watching(result):
-                result, awaited = await result, True
-        result = result or Result()
-        if not isinstance(result, Result):
-            raise TypeError(f"a reconcile function must return a Result or None, not {result!r}")
-        return result, awaited
-
-    def _watchdog(self, context: Context) -> Watchdog:
-        about = loop.reference_to(context.object).to_object()
-        warn = partial(self._recorder.record, about, "Warning", "ReconcileHung")
-        key = loop.key_of(context.namespace, context.name)
-        return Watchdog(self._client.actor, self._failures, key, warn)
-
-    def _follow_up(
-        self, context: Context, round_: loop.Round, this: Reconciled
-    ) -> Iterable[loop.Effect]:
-        """Report a hot loop, and yield the effects that prepare the next reconcile."""
-        last, streak = round_.memory or (None, 0)
-        if last and caused(last, this):
-            streak += 1
-            if message := warning(streak, last, this):
-                key = loop.key_of(context.namespace, context.name)
-                logger.warning(
-                    "controller %s is in a hot loop: %s was %s", self._custom.name, key, message
-                )
-                context.event("HotLoop", message, "Warning")
-        elif round_.failure is None:  # Controllers that fight also retry after conflicts.
-            streak = 0
-        yield loop.Remember((this, streak))
-        if this.requeue_after_s is not None:
-            # Timers bypass the rate limit, and a delay of 0 would stop virtual time.
-            least_s = _HOT_REQUEUE_S if streak >= HOT_RECONCILES else 0
-            yield loop.RequeueAfter(this.requeue_after_s or least_s)
-
-    async def _effects(
-        self, view: loop.View, record: Cached, obj: Object, result: Result
-    ) -> list[loop.Effect]:
-        writes: list[loop.Effect] = []
-        if result.children is not None:
-            writes += await self._children.plan(view, obj, result.children)
-        ours, finalizers = self._custom.finalizer, obj["metadata"].get("finalizers") or ()
-        if record.deleting and ours in finalizers and result.requeue_after_s is None:
-            others = [each for each in finalizers if each != ours]
-            return [*writes, set_finalizers(self._kind, record, others)]
-        return [*writes, *set_status(self._kind, obj, result.status)]
