@@ -10,6 +10,7 @@ from typing import Any
 
 import anyio
 import httpx
+from anyio.streams.memory import MemoryObjectSendStream
 
 from kube_actors._base.blocks import block
 from kube_actors.actor import (
@@ -63,10 +64,33 @@ async def connect(
     access = find_access(kubeconfig, context)
     await access.headers()
     transport = Transport(access)
-    seed = int.from_bytes(os.urandom(8))
+    # A cancellation from outside must not end the gateway before the block has cleaned up, for
+    # example by releasing a Lease. So the gateway has its own task, which ends with the block.
+    gateway = anyio.CancelScope(shield=True)
+    send, receive = anyio.create_memory_object_stream[Client](1)
     try:
+        async with transport.http, send, receive, anyio.create_task_group() as tasks:
+            tasks.start_soon(_run_gateway, transport, access.config.namespace, gateway, send)
+            try:
+                yield await receive.receive()
+            finally:
+                gateway.cancel()
+        return
+    except BaseExceptionGroup as group:
+        failure = unwrap_single(group)
+    raise failure
+
+
+async def _run_gateway(
+    transport: Transport,
+    namespace: str,
+    scope: anyio.CancelScope,
+    send: MemoryObjectSendStream[Client],
+) -> None:
+    """Run the gateway until ``scope`` is cancelled, and send a client of it."""
+    seed = int.from_bytes(os.urandom(8))
+    with scope:
         async with (
-            transport.http,
             ActorSystem(MemoryNetwork(seed), HostClock(), seed) as system,
             Supervisor(system, name="remote") as root,
             system.client("client/remote") as actor,
@@ -78,11 +102,9 @@ async def connect(
                 actor, (_ADDRESS,), "system:admin", ("system:masters",), metrics=None, **times
             )
             failover.has_fixed_user = True
-            namespace = access.config.namespace
             client = Client(actor, (_ADDRESS,), transport=failover, namespace=namespace)
-            yield client.logging_warnings()
-    except ExceptionGroup as group:
-        raise unwrap_single(group) from None
+            send.send_nowait(client.logging_warnings())
+            await anyio.sleep_forever()
 
 
 async def _serve(transport: Transport, actor: Actor) -> None:
