@@ -82,6 +82,7 @@ async def _apply(
     obj, instance = source.value, source.instance if is_resource(source.instance) else None
     kind = await _served_kind(client, obj)
     metadata = dict(obj.get("metadata") or {})
+    metadata.pop("managedFields", None)  # An object that was read has them; an apply must not.
     place = None
     if kind.namespaced:
         place = metadata["namespace"] = metadata.get("namespace") or namespace or client.namespace

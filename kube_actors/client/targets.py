@@ -8,14 +8,21 @@ from typing import Final
 
 from kube_actors._base.frozen import frozen
 from kube_actors._base.near_miss import closest
-from kube_actors.api import Kind, Object, StatusError, UnknownKind
+from kube_actors.api import Kind, Object, StatusError, UnknownKind, names
 from kube_actors.api.selectors import LabelSelector, parse_label_selector
 from kube_actors.client.verbs import Verbs
 
 _TARGET: Final = re.compile(r"(?P<path>[^\[/][^\[]*(?<!/))(?:\[(?P<labels>[^\[\]]+)\])?")
 _VERSION: Final = re.compile(r"v[0-9]+((alpha|beta)[0-9]+)?")
-_ANY_NAMES: Final = ("rbac.authorization.k8s.io", "certificates.k8s.io", "storage.k8s.io")
+_ANY_NAMES: Final = ("rbac.authorization.k8s.io", "certificates.k8s.io")
 """The groups with kinds whose names need not be DNS names."""
+_OTHER_NAMES: Final = {
+    "apiservices": "[a-z0-9.-]+",
+    "csidrivers": "[A-Za-z0-9.-]+",
+    "events": r"[^\s,]+",
+    "ipaddresses": "[a-f0-9.:]+",
+    "poddisruptionbudgets": r"[^\s,=]+",
+}
 _FORMS: Final = "kind/name, kind/namespace/name, kind/web-* or kind[app=web]"
 
 
@@ -84,6 +91,12 @@ def _is_glob(text: str) -> bool:
     return "*" in text or "?" in text
 
 
+def _is_name(kind: Kind, name: str) -> bool:
+    if pattern := _OTHER_NAMES.get(kind.plural):
+        return re.fullmatch(pattern, name) is not None
+    return kind.group in _ANY_NAMES or not names.dns1123_subdomain(name)
+
+
 def split_target(text: str) -> tuple[str, str, str, str]:
     """Return a target's kind, namespace, name and labels, each "" if it has none.
 
@@ -129,8 +142,13 @@ async def find_target(
         raise ValueError(f"the target {text!r} has a namespace, which {kind.plural} do not have")
     if own and not re.fullmatch("[a-z0-9*?-]+", own):
         raise ValueError(f"a target must be {_FORMS}, not {text!r}")
-    if kind.group not in _ANY_NAMES and re.search(r"[\s,A-Z]", name):
-        raise ValueError(f"the target {text!r} names nothing: it has a blank, comma or capital")
+    if name and not _is_name(kind, re.sub("[*?]", "a", name)):
+        raise ValueError(
+            f"the target {text!r} names nothing: no {kind.singular} can have the name {name!r}; "
+            "select by labels with kind[app=web]"
+        )
+    if namespace and names.dns1123_label(re.sub("[*?]", "a", namespace)):
+        raise ValueError(f"namespace={namespace!r} names nothing: it is not a DNS label")
     if own and is_absent and not _is_glob(own):
         await _check_namespace(client, text, own, name)
     place = namespace_of(text, own, namespace) or ("*" if labels and not name else default)

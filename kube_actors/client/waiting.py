@@ -229,12 +229,14 @@ def read_wait(kind: Kind | str | type, name: Any, condition: Any) -> tuple[str, 
 def _on_instances(cls: type, function: Callable[[Any], object]) -> Written:
     @wraps(function)
     def holds(obj: Object) -> object:
+        instance = from_object(cls, obj)
         try:
-            return function(from_object(cls, obj))
-        except AttributeError as error:
-            if not str(error).startswith("'NoneType'"):
+            return function(instance)
+        except (AttributeError, TypeError) as error:
+            if "'NoneType'" not in str(error):
                 raise
-            # Like a missing key of a dict: `backup.status.size` before there is a status.
+            # Like a missing key of a dict: `backup.status.size` before there is a status,
+            # or `status.ready_replicas >= 1` before there is a count.
             raise LookupError(str(error)) from None
 
     return holds
