@@ -138,8 +138,8 @@ class FailoverTransport:
         """Return a copy for another user; both share what they learn about server health."""
         if self.has_fixed_user:
             raise ValueError(
-                f"this client acts as the user of its kubeconfig, and cannot act as {user!r}: "
-                "connect with a kubeconfig for that user"
+                f"this client acts as the user of its kubeconfig or its controller, and cannot act "
+                f"as {user!r}: connect with a kubeconfig for that user"
             )
         transport = copy.copy(self)
         transport.user_agent = self.user_agent or self.acting_user_agent
@@ -148,14 +148,15 @@ class FailoverTransport:
 
     def signed(self, request: ApiRequest) -> ApiRequest:
         """Fill in this transport's user, groups and user agent, unless the request has its own."""
+        has_user = request.user and not self.has_fixed_user
         return ApiRequest(
             request.method,
             request.path,
             request.query,
             request.content_type,
             request.body,
-            request.user or self.user,
-            request.groups if request.user else self.groups,
+            request.user if has_user else self.user,
+            request.groups if has_user else self.groups,
             request.accept,
             request.headers,
             request.user_agent or self.user_agent,

@@ -18,13 +18,14 @@ def own_client(client: Client, name: str, failures: FailureLog) -> Client:
     """Return a copy of ``client`` for the controller ``name``, which reports to ``failures``.
 
     An embedded cluster's administrator becomes the controller's service account, which at first may
-    only elect a leader. Any other user stays who it is.
+    only elect a leader. Any other user stays who it is. Neither can act as another user.
     """
     transport, namespace = copy(client.transport), client.namespace
     if not transport.has_fixed_user and "system:masters" in transport.groups:
         groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
         transport = transport.acting_as(f"system:serviceaccount:{namespace}:{name}", groups)
         transport.grants = _encoded(election_grants(namespace, name))
+    transport.has_fixed_user = True  # As in production, where credentials decide.
     own = Client(client.actor, (), kinds=client.kinds, transport=transport, namespace=namespace)
     own.logging_warnings()
     transport.user_agent, transport.failures = name, failures
