@@ -5,6 +5,7 @@ Values are formatted as in Go, because people compare the messages.
 """
 
 import json
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
@@ -71,6 +72,21 @@ def printed(value: Any) -> str:
     if value is None:
         return "<nil>"
     return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+_STRING = r'"(?:[^"\\]|\\.)*"'
+_SHOWN_VALUE = (
+    # What `show` or Go's %#v prints, after the words of a field error.
+    rf"((?:(?:Invalid|Unsupported|Duplicate) value|Not found|must be of type [\w-]+)): "
+    rf"(?:{_STRING}|-?[0-9][0-9.e+-]*|[\w.*]*[\[{{](?:{_STRING}|[^\"])*?[\]}}](?=: |, [a-z]|\]?$))"
+    # Server-side apply prints a value without quotes, so its end is unknown.
+    r"|(expected [^,]*), got &(?s:.*)|(cannot unmarshal number) [0-9.e+-]+"
+)
+
+
+def without_values(message: str) -> str:
+    """Remove the rejected values from an API server's error, and keep its paths and reasons."""
+    return re.sub(_SHOWN_VALUE, r"\1\2\3", message)
 
 
 def _plural(count: int, noun: str) -> str:

@@ -69,13 +69,15 @@ class FailureLog:
             self.report(task, with_missing_rule(message), now_s)
         return bool(failure.report)
 
-    def report(self, task: str, message: str, now_s: float) -> None:
-        """Log a task's failure now, unless it is already logged in the same words."""
+    def report(
+        self, task: str, message: str, now_s: float, error: BaseException | None = None
+    ) -> None:
+        """Log a task's failure now, with ``error``'s traceback, unless it is logged already."""
         failure = self._failures.setdefault(task, _Failure(now_s))
         report = printable(f"{self._subject} cannot {task}: {message}")
         if report != failure.report:
             failure.report = report
-            _log.warning("%s", report)
+            _log.warning("%s", report, exc_info=error)
 
     def clear(self, task: str) -> None:
         """End a task's failure, if it has one: the task has succeeded, or is no longer run."""

@@ -8,6 +8,7 @@ from typing import Any
 from attrs import frozen
 
 from kube_actors.controllers import CustomController
+from kube_actors.controllers.custom import run_under_test
 from kube_actors.host import has_subordinate_ids
 from kube_actors.operators import (
     Command,
@@ -33,7 +34,7 @@ def _as_program(controller: CustomController) -> Program:
     async def main() -> None:
         async with connect() as client:
             # There is one replica, which would only wait for its own Lease after each kill.
-            await controller.run(client, election=False)
+            await run_under_test(controller, client)
 
     main.__name__ = controller.name  # The report's title.
     return Program(main)

@@ -8,7 +8,7 @@ import anyio
 import attrs
 import pytest
 
-from kube_actors import connect
+from kube_actors import Cluster, connect
 from kube_actors.actor import Blob
 from kube_actors.client import ApiRequest
 from kube_actors.operators import OperatorBroken
@@ -16,7 +16,7 @@ from kube_actors.plugins import Result
 from tests.client.real_apiserver import real_apiserver
 from tests.examples.manual import read_blocks
 from tests.plugins.test_controller_roles import count_secrets
-from tests.plugins.test_controllers import SHELVES, Shelf, shelf
+from tests.plugins.test_controllers import SHELVES, Shelf, config_map, shelf
 
 pytestmark = pytest.mark.system
 OPENSHIFT = "--enable-admission-plugins=OwnerReferencesPermissionEnforcement"
@@ -66,8 +66,14 @@ def test_the_tutorials_controller_runs_on_kube_apiserver(administrator, tmp_path
                     await client.patch("deployments", "shop", ready, subresource="status")
                     await client.wait_for("website/shop", "jsonpath={.status.readyReplicas}=2")
                     await client.wait_for("lease/web/websites", "jsonpath={.spec.holderIdentity}")
+                    controller.terminate()
+                    with anyio.fail_after(30):
+                        assert await controller.wait() == 0
+                    lease = await client.get("leases", "websites", "web")
+                    assert not lease["spec"].get("holderIdentity")
                 finally:
-                    controller.kill()
+                    if controller.returncode is None:
+                        controller.kill()
                 log = b"".join([chunk async for chunk in controller.stderr])
                 assert b"lacks the rule" not in log
 
@@ -134,3 +140,31 @@ def test_the_search_finds_a_controller_that_repeats_a_side_effect(kube_actors_te
 def test_the_search_runs_a_controller_under_its_role(kube_actors_test):
     with pytest.raises(OperatorBroken, match=r"`list secrets.*` is forbidden to the operator"):
         kube_actors_test(attrs.evolve(SHELVES, reconcile=count_secrets), steps=shelf())
+
+
+def test_the_search_fails_if_a_watches_function_fails(kube_actors_test):
+    def shelves_of(obj):
+        return [("default", "s")] if obj["metadata"]["name"] == "settings" else []
+
+    controller = attrs.evolve(SHELVES, watches={"configmaps": shelves_of})
+    with pytest.raises(OperatorBroken, match="watches function for configmaps"):
+        kube_actors_test(controller, steps=[config_map("settings"), shelf()], seeds=1)
+
+
+@pytest.mark.parametrize("backend", ["asyncio", "trio"])
+def test_a_cancel_scope_around_connect_lets_the_controller_release_its_lease(backend):
+    async def main():
+        async with Cluster(masters=1, nodes=0) as cluster, anyio.create_task_group() as tasks:
+
+            async def cancel_the_leader():
+                await cluster.wait_for("configmap/a", "create")
+                scope.cancel()
+
+            await cluster.apply([SHELVES.manifests(), shelf("a")])
+            with anyio.CancelScope() as scope:
+                tasks.start_soon(cancel_the_leader)
+                async with connect(cluster.kubeconfig) as client:
+                    await SHELVES.run(client)
+            assert not (await cluster.get("leases", "shelves"))["spec"].get("holderIdentity")
+
+    anyio.run(main, backend=backend)

@@ -20,12 +20,13 @@ from kube_actors.api.resource_classes.fields import Model, is_model
 from kube_actors.api.resource_classes.generated_fields import with_generated_fields
 from kube_actors.api.resource_classes.metadata import ObjectMeta, OwnerReference
 from kube_actors.api.resource_classes.official import is_official, without_models
-from kube_actors.api.resource_classes.writing import to_data
+from kube_actors.api.resource_classes.writing import Unreadable, to_data
 
 __all__ = [
     "Model",
     "ObjectMeta",
     "OwnerReference",
+    "Unreadable",
     "crd_of",
     "custom_resource",
     "definition_of",

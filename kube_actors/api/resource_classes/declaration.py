@@ -1,6 +1,6 @@
 """``custom_resource``: declares a class as a kind, and derives its CustomResourceDefinition."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from typing import Any, TypeVar
@@ -144,13 +144,18 @@ def to_object(value: object) -> Any:
     return {"metadata": {}, **to_data(value), **header}
 
 
-def to_objects(manifests: str | Iterable[object]) -> Iterator[Any]:
-    """Convert each manifest like ``to_object``. A string is YAML, with any number of objects."""
-    for each in [manifests] if isinstance(manifests, str) else manifests:
+def to_objects(manifests: object) -> Iterator[Any]:
+    """Convert one or more manifests like ``to_object``. A string is YAML with any number."""
+    is_one = isinstance(manifests, str | Mapping) or is_model(type(manifests))
+    for each in manifests if isinstance(manifests, Iterable) and not is_one else [manifests]:
         try:
             yield from parse_manifest(each) if isinstance(each, str) else [to_object(each)]
         except MalformedManifest as error:
-            raise ValueError(f"a string is not a valid manifest: {error.message}") from None
+            # The parser's message may quote a part of a Secret.
+            raise ValueError(
+                f"a string is not a valid manifest at line {error.line or 1}: it must be YAML "
+                "objects with apiVersion, kind and metadata"
+            ) from None
 
 
 def has_other_status(instance: Any, stored: Object) -> bool:

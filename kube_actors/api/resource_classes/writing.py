@@ -41,6 +41,10 @@ _CONVERTIBLE = (str, int, float, type(None), Enum, date, UUID, PurePath, list, t
 """Programs write these types where a field has another type, and are content with the JSON form."""
 
 
+class Unreadable(Malformed):
+    """A class rejects the data of its own instance. The text and the cause may quote a value."""
+
+
 def to_data(value: Any) -> Any:
     """Copy a manifest or status as JSON data. None is left out of dicts that are in no instance.
 
@@ -69,7 +73,7 @@ def encode(value: Any, path: str, hint: Any = Any) -> Any:
     if isinstance(value, str | int | float | None):
         return _checked_scalar(value, path)
     if isinstance(value, datetime) and value.utcoffset() is None and _mentions(hint, datetime):
-        raise Malformed(path, f"{value} has no time zone; give it one, such as tzinfo=UTC")
+        raise Malformed(path, "the datetime has no time zone; give it one, such as tzinfo=UTC")
     if is_model(type(value)):
         return _encode_instance(value, path)
     if form := next(filter(None, map(text_form, type(value).__mro__)), None):
@@ -146,10 +150,15 @@ def _read_back(instance: Any, data: Any) -> Any:
 
 def _raise_read_error(cls: type, data: Any) -> None:
     """Raise what a read of the data would raise. An object that lacks only its status is read."""
-    if "metadata" in data:
-        from_object(cls, data)
-    else:
-        decode(cls, data, cls.__name__)
+    try:
+        if "metadata" in data:
+            from_object(cls, data)
+        else:
+            decode(cls, data, cls.__name__)
+    except Malformed as error:
+        raise Unreadable(error.path, error.text) from error.__cause__
+    except Exception as error:  # A user's validator may raise anything.
+        raise Unreadable(cls.__name__, str(error)) from error
 
 
 def _check_read_back(instance: Any, data: Any) -> None:

@@ -7,7 +7,7 @@ backoff. ``custom_resource`` derives a CustomResourceDefinition from a class.
 
 from kube_actors.api.resource_classes import crd_of, custom_resource
 from kube_actors.controllers.custom.context import Context, Result
-from kube_actors.controllers.custom.controller import CustomController
+from kube_actors.controllers.custom.controller import CustomController, run_under_test
 from kube_actors.controllers.custom.health import ControllerHealth
 from kube_actors.controllers.custom.predicates import generation_changed
 
@@ -19,4 +19,5 @@ __all__ = [
     "crd_of",
     "custom_resource",
     "generation_changed",
+    "run_under_test",
 ]

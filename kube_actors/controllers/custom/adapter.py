@@ -64,8 +64,21 @@ class Settings:
     blocking: bool
 
 
+def _names(found: Any) -> list[str]:
+    """Return the result of a ``watches`` function as a list of names. Raises TypeError."""
+    is_many = isinstance(found, Iterable) and not isinstance(found, str | Mapping)
+    names = list(found) if is_many else [found]
+    for name in names:
+        if not isinstance(name, str):
+            raise TypeError(f"return 'name' or 'namespace/name', not a {type(name).__name__}")
+    return names
+
+
 class Adapter:
-    """Builds the loop's ``Controller`` for a ``CustomController`` whose kinds are resolved."""
+    """Builds the loop's ``Controller`` for a ``CustomController`` whose kinds are resolved.
+
+    ``on_bug`` is told of a failing ``watches`` function, which the loop works around.
+    """
 
     def __init__(
         self,
@@ -74,7 +87,9 @@ class Adapter:
         kinds: Mapping[str | type, Kind],
         failures: FailureLog,
         recorder: EventRecorder,
+        on_bug: Callable[[str], None] | None,
     ) -> None:
+        self._on_bug = on_bug
         self._failures = failures
         self._recorder = recorder
         self._custom = custom
@@ -86,6 +101,7 @@ class Adapter:
         self._children = Children(client, self._owns, custom.name, custom.namespace)
         self._threads = anyio.CapacityLimiter(custom.workers)
         self._reported_slow = False
+        self._failing_watches: set[Kind] = set()
 
     def definition(self) -> loop.Controller[Any]:
         watches = tuple(
@@ -104,7 +120,7 @@ class Adapter:
         )
 
     def _keys(
-        self, kind: Kind, _view: loop.View, old: Cached | None, new: Cached | None
+        self, kind: Kind, view: loop.View, old: Cached | None, new: Cached | None
     ) -> Iterable[str]:
         keys = list(self._children.changed(old, new))
         triggers = kind == self._kind and self._triggers(old, new)
@@ -115,7 +131,7 @@ class Adapter:
             if kind in self._owns and record.owner_kind == self._kind.kind:
                 keys.append(loop.key_of(namespace, record.owner_name))
             if kind in self._mapped:
-                found = self._map(kind, record)
+                found = self._map(view, kind, record)
                 keys += (key if "/" in key else loop.key_of(namespace, key) for key in found)
         return dict.fromkeys(keys)
 
@@ -143,15 +159,24 @@ class Adapter:
             text = "controller %s could not %s for %s, and will retry: %s"
             logger.warning(text, self._custom.name, write, key, failure.message)
 
-    def _map(self, kind: Kind, record: Cached) -> list[str]:
+    def _map(self, view: loop.View, kind: Kind, record: Cached) -> list[str]:
+        """Return the keys that a ``watches`` function names, or all keys if it fails."""
+        task = f"use its watches function for {kind.plural}"
         given, function = self._mapped[kind]
         try:
-            found = function(from_object(given, orjson.loads(record.json))) or ()
-            return [found] if isinstance(found, str) else [str(key) for key in found]
-        except USER_ERRORS:
-            text = "controller %s: its watches function for %s raised on %s"
-            logger.exception(text, self._custom.name, kind.plural, record.name)
-            return []
+            keys = _names(function(from_object(given, orjson.loads(record.json))) or ())
+        except USER_ERRORS as error:
+            if kind not in self._failing_watches:
+                self._failing_watches.add(kind)
+                message = f"on {record.name}: {type(error).__name__}: {error}"
+                self._failures.report(task, message, self._client.actor.clock.monotonic(), error)
+                if self._on_bug:
+                    self._on_bug(f"the watches function for {kind.plural} fails {message}")
+            everything = view.values(self._kind.qualified)
+            return [loop.key_of(each.namespace, each.name) for each in everything]
+        self._failing_watches.discard(kind)
+        self._failures.clear(task)
+        return keys
 
     def _gather(self, view: loop.View, key: str) -> tuple[loop.View, Cached] | None:
         record = view.get(self._kind.qualified, *loop.split_key(key))
@@ -233,7 +258,9 @@ class Adapter:
                 result, awaited = await result, True
         result = result or Result()
         if not isinstance(result, Result):
-            raise TypeError(f"a reconcile function must return a Result or None, not {result!r}")
+            raise TypeError(
+                f"a reconcile function must return a Result or None, not a {type(result).__name__}"
+            )
         return result, awaited
 
     def _watchdog(self, context: Context) -> Watchdog:

@@ -47,9 +47,7 @@ class Children:
             for child in view.indexed(kind.qualified, OWNER_INDEX, owner_uid)
         ]
 
-    async def plan(
-        self, view: loop.View, owner: Object, children: Iterable[object]
-    ) -> list[loop.Effect]:
+    async def plan(self, view: loop.View, owner: Object, children: object) -> list[loop.Effect]:
         """Return the effects that make ``children`` the controller's only children of ``owner``."""
         about = loop.reference_to(owner)
         effects: list[loop.Effect] = []

@@ -20,28 +20,34 @@ from kube_actors.controllers.loop import (
     owners_of,
     reference_to,
 )
-from kube_actors.serialization import checked
+from kube_actors.serialization import BadArgument, checked, checked_as
 
 T = TypeVar("T")
 
 OWNER_INDEX = "owner"
 
 
-@checked
+def _without_value(problem: str) -> BadArgument:
+    """Drop the rejected value, which may be a Secret, from an error that becomes an Event."""
+    return BadArgument(problem.partition(", not ")[0])
+
+
+@checked_as(_without_value)
 @frozen(kw_only=True)
 class Result:
     """The state that a reconcile function wants for one object.
 
     Attributes:
-        children: The manifests of all objects that it should own. Each gets an owner reference and
-            is written with server-side apply. Objects of the ``owns`` kinds that it controls and
-            that are not listed are deleted. None leaves all children as they are. An object that
-            another owner controls is left alone, and the reconcile fails.
-        status: Its whole new status, as a dict or an instance. None leaves it as it is.
+        children: The manifests of all objects that it should own, or of the only one. Each gets an
+            owner reference and is written with server-side apply. Objects of the ``owns`` kinds
+            that it controls and that are not listed are deleted. None leaves all children as they
+            are. An object that another owner controls is left alone, and the reconcile fails.
+        status: Its whole new status, as a dict or an instance. None leaves it as it is. A field
+            that the kind's schema lacks fails the write.
         requeue_after_s: Reconcile it again after this many seconds, even if nothing changes.
     """
 
-    children: Sequence[Object | Model | str] | str | None = None
+    children: Sequence[Object | Model | str] | Object | Model | str | None = None
     status: Mapping[str, Any] | Model | None = None
     requeue_after_s: float | None = None
 
@@ -52,9 +58,7 @@ class Result:
             object.__setattr__(self, "children", list(children))
         after_s: object = self.requeue_after_s
         if after_s is not None and not (isinstance(after_s, int | float) and after_s >= 0):
-            raise ValueError(
-                f"requeue_after_s must be a number of seconds, 0 or more, not {after_s!r}"
-            )
+            raise ValueError("requeue_after_s must be a number of seconds, 0 or more")
 
 
 @frozen

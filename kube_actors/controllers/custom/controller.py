@@ -1,6 +1,6 @@
 """``CustomController``: a user's controller, its manifests, and the ways to run it."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import Any, TypeVar, overload
@@ -62,7 +62,8 @@ class CustomController:
             raises, the traceback is logged, an Event is recorded and it is retried with backoff.
         owns: The kinds of its children.
         watches: Other kinds to cache. Each maps to None, or to a function that takes a changed
-            object and returns the objects to reconcile, as "name" or "namespace/name".
+            object and returns the objects to reconcile, as "name" or "namespace/name". If it
+            raises or returns anything else, all objects are reconciled, and ``health`` reports it.
         finalize: Called in place of ``reconcile`` for an object that is being deleted. A finalizer
             keeps the object until this returns without ``requeue_after_s``. It is called even if
             the object fails its class's validators.
@@ -226,7 +227,8 @@ class CustomController:
         """Report what keeps the controller from working now, in this process.
 
         A problem is a request that its role denies, a list, watch or election that has failed for
-        ten seconds, or a reconcile that has not returned after twenty. Each is also logged.
+        ten seconds, a reconcile that has not returned after twenty, or a ``watches`` function whose
+        last call failed. Each is also logged.
         """
         # Copies, because a health check may come from another thread.
         if not (runs := list(self._runs)):
@@ -266,18 +268,37 @@ class CustomController:
         finally:
             self._runs.remove(failures)
 
-    async def _lead(self, client: Client, failures: FailureLog, metrics: Metrics) -> None:
+    async def _lead(
+        self,
+        client: Client,
+        failures: FailureLog,
+        metrics: Metrics,
+        on_bug: Callable[[str], None] | None = None,
+    ) -> None:
         try:
             kinds = {each: await _served(client, each, failures) for each in self._kinds}
             grant(client, self._grants(client.kinds))
             recorder = EventRecorder(client, f"{self.name}-controller", client.actor.clock)
             settings = Settings(*(getattr(self, each.name) for each in attrs.fields(Settings)))
-            definition = Adapter(settings, client, kinds, failures, recorder).definition()
+            definition = Adapter(settings, client, kinds, failures, recorder, on_bug).definition()
             await loop.run_loop(
                 definition, client, client, metrics, EXPECTATIONS_TIMEOUT_S, recorder=recorder
             )
         finally:
             failures.clear_all()  # A standby has none of the leader's tasks.
+
+
+async def run_under_test(controller: CustomController, client: Client) -> None:
+    """Run a controller without election. Raises RuntimeError at a bug that it would work around."""
+    bugs: list[str] = []
+    with anyio.CancelScope() as scope, controller._running(client) as (own, failures):
+
+        def stop(bug: str) -> None:
+            bugs.append(bug)
+            scope.cancel()
+
+        await controller._lead(own, failures, Metrics(QUEUE_MEANINGS), stop)
+    raise RuntimeError(bugs[0])
 
 
 async def _served(client: Client, kind: str | type, failures: FailureLog) -> Kind:

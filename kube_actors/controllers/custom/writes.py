@@ -1,12 +1,13 @@
 """Turns the ``Result`` of a user's reconcile function into API writes. All functions are pure."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 
 import orjson
 from attrs import evolve
 
 from kube_actors.api import Kind, Object
-from kube_actors.api.resource_classes import to_data, to_objects
+from kube_actors.api.resource_classes import Unreadable, to_data, to_objects
 from kube_actors.controllers.custom.context import Cached
 from kube_actors.controllers.loop import Announce, Delete, Patch, reference_to
 
@@ -24,13 +25,14 @@ def set_finalizers(kind: Kind, record: Cached, finalizers: Sequence[str]) -> Pat
 
 def set_status(kind: Kind, obj: Object, status: object) -> Iterator[Patch]:
     """Yield the write that replaces an object's status, if the new status differs."""
-    wanted, meta = to_data(status), obj["metadata"]
+    with _without_values("status"):
+        wanted, meta = to_data(status), obj["metadata"]
     if wanted is None or wanted == obj.get("status"):
         return
     if not isinstance(wanted, dict):
         raise TypeError(
             "Result.status must be a dict or an attrs instance, dataclass or pydantic model, "
-            f"not {status!r}"
+            f"not a {type(status).__name__}"
         )
     body = [
         # With the version that was read, a status computed from a stale object is a conflict.
@@ -45,6 +47,7 @@ def set_status(kind: Kind, obj: Object, status: object) -> Iterator[Patch]:
         "json",
         "status" if kind.has_status else "",
         gone_ok=True,
+        from_user=True,
         announce=Announce(
             reference_to(obj), failed_reason="FailedStatus", failed_message="{error}"
         ),
@@ -52,7 +55,7 @@ def set_status(kind: Kind, obj: Object, status: object) -> Iterator[Patch]:
 
 
 def apply_children(
-    owner: Object, children: Iterable[object], owned: Sequence[Kind], manager: str
+    owner: Object, children: object, owned: Sequence[Kind], manager: str
 ) -> Iterator[tuple[Kind, Patch]]:
     """Yield each child's kind, and the server-side apply that writes it with an owner reference.
 
@@ -61,19 +64,18 @@ def apply_children(
     """
     about = reference_to(owner)
     announce = Announce(about, failed_reason="FailedApply", failed_message="{name}: {error}")
-    for child in to_objects(children):
+    with _without_values("children"):
+        objects = list(to_objects(children))
+    for child in objects:
         kind = _kind_of(child, owned)
         meta = child["metadata"]
+        meta.pop("managedFields", None)  # An object that was read has them; an apply must not.
         namespace = _namespace_of(child, kind, about.namespace)
         others = [other for other in meta.get("ownerReferences", ()) if other["uid"] != about.uid]
         meta["ownerReferences"] = [*others, about.as_controller()]
         name = evolve(kind, version=child["apiVersion"].rpartition("/")[2]).qualified
-        yield (
-            kind,
-            Patch(
-                name, namespace, meta["name"], child, "apply", announce=announce, manager=manager
-            ),
-        )
+        apply = Patch(name, namespace, meta["name"], child, "apply", manager=manager)
+        yield kind, evolve(apply, announce=announce, from_user=True)
 
 
 def has_other_owner(child: Cached, owner: Object) -> bool:
@@ -120,6 +122,15 @@ def delete_child(owner: Object, kind: Kind, child: Cached) -> Delete:
     return Delete(
         kind.qualified, child.namespace, child.name, child.uid, "Background", announce=announce
     )
+
+
+@contextmanager
+def _without_values(field: str) -> Iterator[None]:
+    """Keep a validator's message, which may quote a Secret, out of Events and logs."""
+    try:
+        yield
+    except Unreadable as error:
+        raise ValueError(f"Result.{field}: {error.path}: its class rejects the value") from None
 
 
 def _kind_of(child: object, owned: Iterable[Kind]) -> Kind:

@@ -107,6 +107,8 @@ class Patch:
     announce: Announce | None = None
     manager: str = ""
     """The field manager of a server-side apply, which takes over conflicting fields."""
+    from_user: bool = False
+    """A user's function made the body: unknown fields fail, and errors are shown without values."""
 
 
 @frozen

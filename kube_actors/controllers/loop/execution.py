@@ -16,6 +16,7 @@ from attrs import Factory, evolve
 from kube_actors._base.frozen import define
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import BUILTIN, Object, StatusError, UnknownKind, errors
+from kube_actors.api.causes import without_values
 from kube_actors.api.manifest import load_json
 from kube_actors.api.patches import json_patch, merge_patch
 from kube_actors.client import ApiRequest, Client, status_of
@@ -207,6 +208,8 @@ class Executor:
                 outcome.unconfirmed[name] = pod
             if _is_settled(effect, error):
                 return
+            if isinstance(effect, Patch) and effect.from_user and _is_response(error):
+                error = evolve(error, message=without_values(error.message))
             if announce is not None and announce.failed_reason and _reason(error) not in _RACES:
                 text = announce.failed_message.replace("{name}", name)
                 text = text.replace("{error}", _text(error))
@@ -258,6 +261,7 @@ class Executor:
                 effect.namespace or None,
                 type=effect.type,
                 subresource=effect.subresource,
+                validation="Strict" if effect.from_user else "Warn",
             )
         shown = self._view.shown(effect.kind, effect.namespace, effect.name)
         if shown is None:
