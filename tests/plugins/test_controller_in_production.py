@@ -168,3 +168,13 @@ def test_a_cancel_scope_around_connect_lets_the_controller_release_its_lease(bac
             assert not (await cluster.get("leases", "shelves"))["spec"].get("holderIdentity")
 
     anyio.run(main, backend=backend)
+
+
+@pytest.mark.parametrize(
+    "result",
+    [Result(status={"items": 1, "tpyo": 1}), Result(children=config_map("a") | {"tpyo": 1})],
+)
+def test_the_search_names_a_field_that_the_server_does_not_know(kube_actors_test, result):
+    controller = attrs.evolve(SHELVES, reconcile=lambda obj, context: result)
+    with pytest.raises(OperatorBroken, match="tpyo"):
+        kube_actors_test(controller, steps=shelf(), seeds=1)

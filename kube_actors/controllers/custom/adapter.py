@@ -43,6 +43,7 @@ UpdatePredicate = Callable[[Object, Object], bool]
 _SLOW_S = 0.25
 """A plain function that holds the event loop for this long is reported."""
 _HOT_REQUEUE_S = 0.05
+_UNKNOWN_FIELD = ("strict decoding error", "field not declared in schema")
 _QUIET_FAILURES = ("Conflict", "ReconcileError")
 """A conflict only means a stale cache, and an exception is logged where it is caught."""
 
@@ -77,7 +78,8 @@ def _names(found: Any) -> list[str]:
 class Adapter:
     """Builds the loop's ``Controller`` for a ``CustomController`` whose kinds are resolved.
 
-    ``on_bug`` is told of a failing ``watches`` function, which the loop works around.
+    ``on_bug`` is told of mistakes that no retry mends: a failing ``watches`` function, or a field
+    that the server does not know.
     """
 
     def __init__(
@@ -151,6 +153,8 @@ class Adapter:
             return True
 
     def _log_failure(self, key: str, failure: loop.Failure) -> None:
+        if self._on_bug and any(words in failure.message for words in _UNKNOWN_FIELD):
+            self._on_bug(failure.message)
         if is_denial(failure.message):
             now_s = self._client.actor.clock.monotonic()
             self._failures.failed(f"reconcile {key}", failure.message, now_s)

@@ -289,7 +289,7 @@ class CustomController:
 
 
 async def run_under_test(controller: CustomController, client: Client) -> None:
-    """Run a controller without election. Raises RuntimeError at a bug that it would work around."""
+    """Run a controller without election. Raises RuntimeError at a mistake that no retry mends."""
     bugs: list[str] = []
     with anyio.CancelScope() as scope, controller._running(client) as (own, failures):
 
