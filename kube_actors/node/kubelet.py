@@ -217,7 +217,7 @@ class Kubelet:
         if new is None or (old is not None and old.uid != new.uid):
             gone = self._pods.get(old.uid) if old is not None else None
             if gone is not None:
-                gone.gone = True
+                gone.gone, gone.on_forgotten = True, None
                 self._allocator.release(gone)
                 self._queue.enqueue(gone.uid)
         if new is None:
@@ -229,6 +229,10 @@ class Kubelet:
         else:
             if restored_between(entry.record.resource_version, new.resource_version):
                 self._undo_deletion(entry, new.object())
+            elif entry.gone and (entry.on_forgotten or old is None or old.uid != new.uid):
+                # A reset has put the pod back: it starts anew once its old run is cleaned up.
+                entry.on_forgotten = lambda: self._on_pod_event(None, new)
+                return
             needs_sync = entry.apply_update(new)
             if (
                 self._fills_volumes

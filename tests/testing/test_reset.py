@@ -11,6 +11,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.api import StatusError, UnknownKind
 from kube_actors.cluster.kind_replacement import Baseline
+from kube_actors.cluster.stale_status import RESOURCES, is_ready, overstated
 from kube_actors.testing import BlockingCluster
 from kube_actors.testing.clusters import Clusters
 
@@ -132,6 +133,27 @@ async def test_a_reset_cluster_behaves_like_a_new_one(kept):
     await compare_resets_with_a_new_cluster(kept, [0, 33])
 
 
+@pytest.mark.anyio
+async def test_a_restored_pod_is_not_ready_or_counted_before_it_runs():
+    probe = "readinessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 20}"
+    async with Cluster(1, 1, runtime="simulated", listen=None, seed=1) as cluster:
+        await cluster.apply([DEPLOYMENT.replace("any", f"any, {probe}"), APPLICATION[1]])
+        await anyio.sleep(30)
+        baseline = await Baseline.take(cluster)
+        kept = [pod["metadata"]["name"] for pod in await cluster.items("pods", "default")]
+        for _ in range(2):
+            await cluster.client.delete("pods", kept[0])
+            await anyio.sleep(60)
+            await baseline.restore(cluster)
+            objects = {each: await cluster.items(each, "default") for each in RESOURCES}
+            ready = {pod["metadata"]["name"]: is_ready(pod) for pod in objects["pods"]}
+            assert ready == {kept[0]: False, kept[1]: True}
+            assert list(overstated(objects)) == []
+            await baseline.restore(cluster)
+            assert not is_ready(await cluster.get("pods", kept[0]))
+            await cluster.wait_for("deployment/web", "jsonpath={.status.readyReplicas}=2")
+
+
 @pytest.mark.soak
 @pytest.mark.anyio
 @pytest.mark.parametrize("kept", [[], APPLICATION[:3]], ids=["empty", "kept"])
@@ -159,6 +181,22 @@ signal.pause()"""
         cluster.reset()
         for address in addresses:
             socket.create_server((address, 8080)).close()
+
+
+@pytest.mark.system
+@pytest.mark.linux("real pods")
+def test_a_kept_pod_that_was_terminating_at_the_reset_runs_again():
+    main = {"name": "c", "image": "busybox", "command": ["sh", "-c", "trap '' TERM; sleep 1000"]}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}}
+    with BlockingCluster(masters=1, nodes=1) as cluster:
+        cluster.apply({**pod, "spec": {"containers": [main]}})
+        cluster.wait_for("pod/p", "Ready")
+        cluster.keep()
+        for _ in range(3):
+            cluster.delete("pods", "p")
+            cluster.reset()
+            cluster.wait_for("pod/p", "Ready", timeout_s=15)
+            assert cluster.pod("p").exec(["true"]).returncode == 0
 
 
 @pytest.mark.system

@@ -14,11 +14,13 @@ import anyio
 import orjson
 from attrs import define, field
 
-from kube_actors.actor import Child
+from kube_actors.actor import Blob, Child
 from kube_actors.actor.loop import run_in_thread
-from kube_actors.api import BUILTIN
+from kube_actors.api import BUILTIN, Object, has_condition
+from kube_actors.apiserver.objects import decode_value, encode_value
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.kind_replacement.start import wait_for_defaults
+from kube_actors.cluster.restart import wait_for_current_status
 from kube_actors.serialization import remove_tree
 from kube_actors.store import Store
 from kube_actors.store.messages import DeleteRange, KeyValue, Put, Range, Txn
@@ -29,10 +31,12 @@ EVERYTHING = (b"/r", b"/s")
 _LEASES = b"/registry/coordination.k8s.io/leases/"
 _DEFINITIONS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
 _PODS = b"/registry/core/pods/"
+_KUBELET_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady")
 
 REVERTS_MAX = 2
 """How often one key is reverted. If it changes again, the controllers of kept objects insist."""
 TIMEOUT_S = 60.0
+STATUS_PATIENCE_S = 5.0
 PASSES_MAX = 50
 OPERATIONS_MAX = 100
 SETTLE_TURNS = 200
@@ -89,7 +93,12 @@ class Baseline:
             await cluster._current_run("reset").spawned.stop_all_but(self.actors)
             if cluster.wiring.runs_dns and not self.runs_dns:
                 await cluster.wiring.stop_dns(cluster._current_run("reset").resources.root)
-            await self._restore_objects(cluster)
+            if await self._restore_objects(cluster):
+                # The restored Deployments and EndpointSlices still count those pods.
+                machines, is_on = cluster.faults.machines, cluster.config.runs_controller
+                await wait_for_current_status(
+                    cluster.client, machines, STATUS_PATIENCE_S, is_on, owns_store=False
+                )
         if deadline.cancelled_caught:
             raise NotRestored(f"the cluster was not reset within {TIMEOUT_S:g} s")
         new_files = _node_files(cluster) - self.node_files
@@ -101,8 +110,10 @@ class Baseline:
             await cluster.client.discover()
         await self.respawn(cluster)
 
-    async def _restore_objects(self, cluster: Cluster) -> None:
+    async def _restore_objects(self, cluster: Cluster) -> bool:
+        """Revert the store, and return whether a pod that was kept as ready is not ready now."""
         reverts: Counter[bytes] = Counter()
+        restored: set[bytes] = set()
         for number in range(PASSES_MAX):
             there, heartbeats = await _read(cluster)
             new = [kv for key, kv in there.items() if not _is_same(kv, self.values.get(key))]
@@ -129,9 +140,12 @@ class Baseline:
             doomed = [kv for kv in new if kv.key not in self.values or kv.key in pods]
             await self._delete(cluster.store, doomed)
             await _end_orphans(cluster)
-            await self._put(cluster.store, pods)
+            await self._put_pods(cluster, pods)
+            restored.update(pods)
             if not new and not changed:
-                return
+                return any(
+                    _is_ready(self.values[key]) > _is_ready(there.get(key)) for key in restored
+                )
             await _settle()
         raise NotRestored(f"{len(new) + len(changed)} objects change again and again")
 
@@ -147,13 +161,44 @@ class Baseline:
     async def _put(self, store: Store, keys: Iterable[bytes]) -> None:
         await self._write(store, [Put(key, self.values[key].value) for key in keys])
 
-    async def _write(self, store: Store, operations: "list[Put | DeleteRange]") -> None:
+    async def _put_pods(self, cluster: Cluster, keys: Iterable[bytes]) -> None:
+        """Restore pods, but not the status of running ones: only their kubelets know it."""
+        puts = []
+        for key in keys:
+            pod = decode_value(value := self.values[key].value, 0)
+            machine = cluster.faults.machines.get(f"node/{pod['spec'].get('nodeName')}")
+            if machine and pod["status"].get("phase") == "Running":
+                found = (await cluster.store.range(Range(key))).kvs
+                status = _true_status(pod, orjson.loads(found[0].value) if found else None)
+                value = Blob(encode_value(pod | {"status": status}))
+            puts.append(Put(key, value))
+        await self._write(cluster.store, puts)
+
+    async def _write(self, store: Store, operations: Sequence[Put | DeleteRange]) -> None:
         for first in range(0, len(operations), OPERATIONS_MAX):
             some = operations[first : first + OPERATIONS_MAX]
             done = await store.txn(Txn((), tuple(some)))
             for each in some:
                 if isinstance(each, Put):
                     self.revisions[each.key] = done.revision
+
+
+def _true_status(kept: Object, current: Object | None) -> Object:
+    """Return a pod's current status, or a new pod's if it has ended, with the kept conditions
+    that no kubelet writes.
+    """
+    status = current["status"] if current else {}
+    if status.get("phase") not in ("Pending", "Running"):
+        status = {"phase": "Pending", "qosClass": kept["status"].get("qosClass", "BestEffort")}
+    own = [c for c in status.get("conditions", ()) if c["type"] in _KUBELET_CONDITIONS]
+    others = [
+        c for c in kept["status"].get("conditions", ()) if c["type"] not in _KUBELET_CONDITIONS
+    ]
+    return status | {"conditions": own + others}
+
+
+def _is_ready(pod: KeyValue | None) -> bool:
+    return pod is not None and has_condition(orjson.loads(pod.value), "Ready")
 
 
 def _node_files(cluster: Cluster) -> frozenset[Path]:

@@ -4,6 +4,8 @@ The pod stays encoded, in bytes shared with the informer. Backoffs and problems 
 first use.
 """
 
+from collections.abc import Callable
+
 import anyio
 import orjson
 from attrs import field
@@ -79,6 +81,8 @@ class PodEntry:
     finished: bool = False
     has_run: bool = False
     gone: bool = False
+    on_forgotten: Callable[[], None] | None = None
+    """Adds the pod again, if it has come back with the same UID while it was ``gone``."""
     is_syncing: bool = False
     needs_sync: bool = False
     timer_at: float = float("inf")

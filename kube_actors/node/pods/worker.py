@@ -473,6 +473,8 @@ class PodWorker:
             self._queue.enqueue_at(entry, entry.finish_at)
             return False
         await self._clean_up(entry, pod)
+        if entry.gone:  # Deleted meanwhile; a pod with this UID would be one that a reset put back.
+            return True
         entry.finish_at = now + self._config.retry_s
         try:
             await self._client.delete(
@@ -507,6 +509,8 @@ class PodWorker:
         self._referenced.unmount(entry)
         if self._pods.get(entry.uid) is entry:
             del self._pods[entry.uid]
+            if entry.on_forgotten:
+                entry.on_forgotten()
 
 
 def _killing_message(action: Stop) -> str:
