@@ -26,7 +26,7 @@ from kube_actors.api.amounts import (
     quality_of_service,
     read_amounts,
 )
-from kube_actors.api.causes import Cause, aggregate, quote
+from kube_actors.api.causes import Cause, aggregate, quote, without_values
 from kube_actors.api.conditions import (
     Condition,
     drop_condition,

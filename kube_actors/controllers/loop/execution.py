@@ -15,8 +15,7 @@ from attrs import Factory, evolve
 
 from kube_actors._base.frozen import define
 from kube_actors.actor import ActorError, Blob
-from kube_actors.api import BUILTIN, Object, StatusError, UnknownKind, errors
-from kube_actors.api.causes import without_values
+from kube_actors.api import BUILTIN, Object, StatusError, UnknownKind, errors, without_values
 from kube_actors.api.manifest import load_json
 from kube_actors.api.patches import json_patch, merge_patch
 from kube_actors.client import ApiRequest, Client, status_of
