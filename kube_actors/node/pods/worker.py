@@ -463,17 +463,15 @@ class PodWorker:
     async def _finish(self, entry: PodEntry, pod: Object) -> bool:
         """Clean up and delete a terminated pod; return False while waiting for the API server."""
         now = self._clock.now()
-        if entry.gone:
-            await self._clean_up(entry, pod)
-            self._forget(entry)
-            return True
-        if entry.pending_status is not None:
+        if not entry.gone and entry.pending_status is not None:
             return False
-        if entry.finish_at > now:
+        if not entry.gone and entry.finish_at > now:
             self._queue.enqueue_at(entry, entry.finish_at)
             return False
         await self._clean_up(entry, pod)
-        if entry.gone:  # Deleted meanwhile; a pod with this UID would be one that a reset put back.
+        # Checked after the clean-up, or the deletion below could hit a pod that a reset put back.
+        if entry.gone:
+            self._forget(entry)
             return True
         entry.finish_at = now + self._config.retry_s
         try:
