@@ -104,10 +104,12 @@ async def test_one_object_as_children_is_the_only_child(is_model):
 
 
 async def test_an_object_that_was_read_can_be_applied_and_be_a_child():
-    async def adopt(obj, context):
-        return Result(children=[await context.client.get("configmaps", "a")])
+    async def copy(obj, context):
+        read = await context.client.get("configmaps", "a")
+        kept = {name: read["metadata"][name] for name in ("namespace", "managedFields")}
+        return Result(children=[read | {"metadata": kept | {"name": "b"}}])
 
-    async with running(attrs.evolve(SHELVES, reconcile=adopt)) as cluster:
+    async with running(attrs.evolve(SHELVES, reconcile=copy)) as cluster:
         await cluster.apply(config_map("a", x="1"))
         read = await cluster.get("configmaps", "a") | {"data": {"x": "2"}}
         await cluster.apply(read)
@@ -115,7 +117,7 @@ async def test_an_object_that_was_read_can_be_applied_and_be_a_child():
         with pytest.raises(StatusError, match="modified"):
             await cluster.apply(read | {"data": {"x": "3"}})
         await cluster.apply(shelf())
-        await cluster.wait_for("configmap/a", lambda found: found["metadata"]["ownerReferences"])
+        await cluster.wait_for("configmap/b", lambda found: found["metadata"]["ownerReferences"])
 
 
 async def test_a_comparison_with_an_absent_field_is_not_met():
@@ -140,3 +142,49 @@ async def test_a_wait_rejects_a_name_that_no_object_can_have():
             await cluster.client.wait_for_job("app=web", timeout_s=1)
         for target in ("role/a=B", "ipaddress/fd00::1", "apiservice/v9.", "pod/*/web-*"):
             assert await cluster.wait_for(target, "delete") is None
+
+
+async def test_a_controller_adopts_its_own_orphan_but_not_an_object_of_the_user():
+    async with running(SHELVES) as cluster:
+        await cluster.apply(shelf("orphan"))
+        await cluster.wait_for("configmap/orphan", "create")
+        await cluster.delete(Shelf, "s", propagation="Orphan")
+        await cluster.wait_for(Shelf, "s", "delete")
+        await cluster.apply([config_map("precious", note="keep"), shelf("orphan", "precious")])
+        with pytest.raises(TimeoutError, match="precious exists, and this controller did not"):
+            await cluster.wait_for(Shelf, "s", lambda found: found.status, timeout_s=3)
+        await cluster.delete(Shelf, "s")
+        await cluster.wait_for("configmap/orphan", "delete")
+        assert (await cluster.get("configmaps", "precious"))["data"] == {"note": "keep"}
+
+
+@pytest.mark.parametrize(
+    ("kind", "result", "message"),
+    [
+        (Shelf, Result(children=[config_map("a"), config_map("a")]), "ConfigMap 'a' twice"),
+        ("configmaps", Result(status={"ready": True}), "a ConfigMap has no status"),
+    ],
+)
+async def test_a_result_that_cannot_be_written_is_explained(caplog, kind, result, message):
+    async with running(attrs.evolve(SHELVES, kind=kind, reconcile=lambda *_: result)) as cluster:
+        await cluster.apply([shelf(), config_map("b")])
+        await anyio.sleep(3)
+    assert message in caplog.text
+
+
+async def test_copies_of_a_controller_for_different_namespaces_all_lead():
+    async with running() as cluster:
+        for name in ("east", "west"):
+            copy = attrs.evolve(SHELVES, namespace=name)
+            await cluster.apply(f"{{apiVersion: v1, kind: Namespace, metadata: {{name: {name}}}}}")
+            cluster.spawn(name, lambda actor, client, copy=copy: copy.run(client))
+            await cluster.apply(shelf("a"), namespace=name)
+            await cluster.wait_for("configmaps", "a", "create", name)
+
+
+async def test_a_selector_of_none_does_not_delete_a_whole_collection():
+    async with running() as cluster:
+        await cluster.apply(config_map("a"))
+        with pytest.raises(TypeError, match="label_selector takes a string, not None"):
+            await cluster.delete_collection("configmaps", label_selector=None)
+        assert await cluster.items("configmaps", "default", label_selector=None)

@@ -53,16 +53,17 @@ class Children:
         effects: list[loop.Effect] = []
         kept, taken = set(), []
         for kind, apply in apply_children(owner, children, self._kinds, self._manager):
+            if (kind, apply.namespace, apply.name) in kept:
+                raise ValueError(f"Result.children has the {kind.kind} {apply.name!r} twice")
             kept.add((kind, apply.namespace, apply.name))
             child = view.get(kind.qualified, apply.namespace, apply.name)
             if self._namespace and apply.namespace not in ("", self._namespace):
                 found = await self._read(kind, apply.namespace, apply.name)
                 child = cached(found) if found else None
-            if child and has_other_owner(child, owner):
+            if child and (obstacle := await self._obstacle(kind, child, owner)):
                 key = loop.key_of(about.namespace, about.name)
                 self._wanted_by.setdefault(child.uid, {})[key] = None
-                holder = f"{child.owner_kind} {child.owner_name}"
-                taken.append(f"{kind.kind} {child.name} is already controlled by {holder}")
+                taken.append(f"{kind.kind} {child.name} {obstacle}")
             else:
                 effects.append(guarded(apply, child, about.uid))
         if taken:
@@ -74,6 +75,20 @@ class Children:
             if unwanted and await self._may_delete(kind, child):
                 effects.append(delete_child(owner, kind, child))
         return effects
+
+    async def _obstacle(self, kind: Kind, child: Cached, owner: Object) -> str:
+        """Say why an existing object cannot become a child of ``owner``; "" if it can."""
+        if has_other_owner(child, owner):
+            return f"is already controlled by {child.owner_kind} {child.owner_name}"
+        if child.owner_uid:
+            return ""
+        # An adopted object is deleted with its owner, so only the controller's own orphans are.
+        found = await self._read(kind, child.namespace, child.name)
+        managers = (found or {}).get("metadata", {}).get("managedFields", ())
+        appliers = {entry["manager"] for entry in managers if entry["operation"] == "Apply"}
+        if found is None or self._manager in appliers:
+            return ""
+        return "exists, and this controller did not create it"
 
     async def _may_delete(self, kind: Kind, child: Cached) -> bool:
         if child.uid in self._foreign:

@@ -184,6 +184,11 @@ class CustomController:
         return f"kube-actors.dev/{self.name}"
 
     @property
+    def _lease(self) -> str:
+        """Copies that watch different namespaces must all lead, so each has its own Lease."""
+        return f"{self.name}.{self.namespace}" if self.namespace else self.name
+
+    @property
     def _kinds(self) -> list[str | type]:
         return list(dict.fromkeys((self.kind, *self.owns, *self.watches)))
 
@@ -195,17 +200,20 @@ class CustomController:
         describe only a part of another operator's resource, whose CRD must not be overwritten.
 
         Args:
-            namespace: Where it is deployed. Its ServiceAccount and Lease there have its name.
+            namespace: Where it is deployed. Its ServiceAccount there has its name.
 
         Raises:
             ValueError: Only a cluster could tell a kind's API group, or ``namespace`` is invalid.
         """
         if names.dns1123_label(namespace):
             raise ValueError(f"namespace must be a DNS label such as 'shop', not {namespace!r}")
-        grants = [*self._grants(), *role.election_grants(namespace, self.name)]
+        grants = [*self._grants(), *role.election_grants(namespace, self._lease)]
         group = self._resource(self.kind).group
         own = [cls for cls in self._classes() if self._resource(cls).group == group]
-        return [*map(crd_of, own), *role.account_manifests(self.name, namespace, grants)]
+        return [
+            *map(crd_of, own),
+            *role.account_manifests(self.name, namespace, self._lease, grants),
+        ]
 
     def _classes(self) -> list[type]:
         return [kind for kind in self._kinds if isinstance(kind, type) and not is_official(kind)]
@@ -242,8 +250,8 @@ class CustomController:
         Args:
             client: A client of an embedded cluster, or of a real one from ``connect()``. In
                 place of an embedded cluster's administrator, the controller acts under its role.
-            election: Replicas elect a leader with a Lease of the controller's name in the client's
-                namespace. Pass ``ElectionTimes`` to change the timings, or False for no election.
+            election: Replicas elect a leader with a Lease in the client's namespace, named NAME or
+                NAME.NAMESPACE. Pass ``ElectionTimes`` for other timings, or False for no election.
         """
         with self._running(client) as (own, failures):
             lead = partial(self._lead, own, failures, Metrics(QUEUE_MEANINGS))
@@ -251,7 +259,7 @@ class CustomController:
                 return await lead()
             actor = own.actor
             times = election if isinstance(election, ElectionTimes) else None
-            lease, identity = (own.namespace, self.name), f"{actor.address}_{actor.uid()}"
+            lease, identity = (own.namespace, self._lease), f"{actor.address}_{actor.uid()}"
             return await LeaderElector(own, *lease, identity, actor.clock, times=times).run(lead)
 
     async def serve(self, client: Client, metrics: Metrics) -> None:
@@ -264,7 +272,7 @@ class CustomController:
         failures = FailureLog(f"controller {self.name}")
         self._runs.append(failures)
         try:
-            yield own_client(client, self.name, failures), failures
+            yield own_client(client, self.name, self._lease, failures), failures
         finally:
             self._runs.remove(failures)
 

@@ -14,7 +14,7 @@ from kube_actors.client import Client, FailureLog
 from kube_actors.controllers.custom.role import Grant, election_grants
 
 
-def own_client(client: Client, name: str, failures: FailureLog) -> Client:
+def own_client(client: Client, name: str, lease: str, failures: FailureLog) -> Client:
     """Return a copy of ``client`` for the controller ``name``, which reports to ``failures``.
 
     An embedded cluster's administrator becomes the controller's service account, which at first may
@@ -24,7 +24,7 @@ def own_client(client: Client, name: str, failures: FailureLog) -> Client:
     if not transport.has_fixed_user and "system:masters" in transport.groups:
         groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
         transport = transport.acting_as(f"system:serviceaccount:{namespace}:{name}", groups)
-        transport.grants = _encoded(election_grants(namespace, name))
+        transport.grants = _encoded(election_grants(namespace, lease))
     transport.has_fixed_user = True  # As in production, where credentials decide.
     own = Client(client.actor, (), kinds=client.kinds, transport=transport, namespace=namespace)
     own.logging_warnings()

@@ -131,15 +131,17 @@ def election_grants(namespace: str, lease: str) -> list[Grant]:
     return [Grant(namespace, create), Grant(namespace, renew)]
 
 
-def account_manifests(name: str, namespace: str, grants: Iterable[Grant]) -> list[Object]:
+def account_manifests(
+    name: str, namespace: str, lease: str, grants: Iterable[Grant]
+) -> list[Object]:
     """Return a ServiceAccount, and the roles and bindings that give it ``grants``."""
     by_namespace: dict[str, list[Object]] = {}
     for grant in grants:
         by_namespace.setdefault(grant.namespace, []).append(deepcopy(grant.rule))
     account = {"name": name, "namespace": namespace}
     manifests: list[Object] = [{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": account}]
-    # A bare name could overwrite a role such as "view", or that of a copy in another namespace.
-    role = f"controller:{namespace}:{name}"
+    # A bare name could overwrite a role such as "view", or that of another copy.
+    role = f"controller:{namespace}:{lease}"
     for scope, rules in by_namespace.items():
         kind = "Role" if scope else "ClusterRole"
         metadata = {"name": role, "namespace": scope} if scope else {"name": role}

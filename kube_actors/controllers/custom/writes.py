@@ -34,6 +34,8 @@ def set_status(kind: Kind, obj: Object, status: object) -> Iterator[Patch]:
             "Result.status must be a dict or an attrs instance, dataclass or pydantic model, "
             f"not a {type(status).__name__}"
         )
+    if kind.definition is None and not kind.has_status:
+        raise ValueError(f"a {kind.kind} has no status: leave out Result.status")
     body = [
         # With the version that was read, a status computed from a stale object is a conflict.
         {"op": "replace", "path": "/metadata/resourceVersion", "value": meta["resourceVersion"]},

@@ -101,8 +101,10 @@ def _coroutine(function: Callable[..., Any], error: Callable[[str], Exception]) 
 
 
 class _Parameter:
-    def __init__(self, parameter: inspect.Parameter, annotation: Any) -> None:
+    def __init__(self, parameter: inspect.Parameter, annotation: Any, deletes: bool) -> None:
         self.name, self.default = parameter.name, parameter.default
+        # None stands for an empty default, but must not widen a deletion to all objects.
+        self._takes_none = self.default in ("", 0, ()) and not deletes
         if timedelta in (kinds := alternatives(annotation)):  # Both become numbers.
             annotation = reduce(or_, (each for each in kinds if each not in (str, timedelta)))
         self.annotation = annotation
@@ -131,7 +133,7 @@ class _Parameter:
             if self._is_unsigned and isinstance(value, int | float) and value < 0:
                 problems.append(_Problem(self.name, f"{self.name} takes 0 or more, not {given!r}"))
             return value
-        if value is None and self.default in ("", 0, ()):
+        if value is None and self._takes_none:
             return self.default
         wanted = _SECONDS if self._is_seconds else words(self.annotation)
         text = f"{self.name} takes {wanted}, not {_SHORT.repr(given)}"
@@ -167,7 +169,10 @@ class _Signature:
         """The positional ones, those by name, that of ``*args``, and whether it has ``**``."""
         found = inspect.signature(self._function).parameters.values()
         module = vars(sys.modules[inspect.unwrap(self._function).__module__])
-        read = [(each, _Parameter(each, _resolved(each.annotation, module))) for each in found]
+        deletes = self._function.__name__.startswith("delete")
+        read = [
+            (each, _Parameter(each, _resolved(each.annotation, module), deletes)) for each in found
+        ]
         by_name = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_ONLY)
         return (
             [own for each, own in read if each.kind <= each.POSITIONAL_OR_KEYWORD],
