@@ -12,6 +12,8 @@ SKIPPED: Final = "the test is skipped, or is expected to fail"
 """The message of a run in which no test has passed or failed. The pytest plugin has a copy."""
 CONTAINED_MAX: Final = 40
 """A container with more tests is too slow to be run as one test."""
+UNFINISHED: Final = float("inf")
+"""The end of a test that is still running. No result in an ``Outcome`` has it."""
 _QUOTED_LINES: Final = 25
 
 Framework = Literal["go", "ginkgo", "pytest", "command"]
@@ -26,15 +28,26 @@ class SuiteError(ValueError):
         return cls("\n".join((problem, *(f"  {line}" for line in output[-_QUOTED_LINES:]))))
 
 
+class Member(NamedTuple):
+    """A test under its framework's own name, and what else the framework needs to select it.
+
+    ``scope`` is pytest's file, the description of Ginkgo's suite, or Go's pattern for subtests.
+    """
+
+    name: str
+    scope: str = ""
+
+
 @frozen
 class TestCase:
-    """The smallest part of a suite that can run alone.
+    """A test, or several tests that run in one process.
 
     Attributes:
         variables: The environment variables that the user's command or the framework sets.
         group: The file or the container of the test. Tests of one group are often alike.
         uses_envtest: The test's program can start a control plane of its own.
         container: This test together with its neighbours, in case it needs them to run first.
+        members: The tests that a run selects; none if it runs whatever the user's command selects.
     """
 
     __test__ = False
@@ -47,6 +60,12 @@ class TestCase:
     group: str = ""
     uses_envtest: bool = False
     container: "TestCase | None" = None
+    members: tuple[Member, ...] = ()
+
+    @property
+    def program(self) -> str:
+        """A name that is equal for the tests that can run together in one process."""
+        return f"{self.framework} in {self.directory}"
 
     @property
     def containers(self) -> "list[TestCase]":
@@ -86,6 +105,28 @@ class Failure:
 
 
 @frozen
+class TestResult:
+    """How one test of a run ended. The times are seconds since the run began.
+
+    The times include the test's own set-up and clean-up, but not those of the whole process. A test
+    during which the process ends has failed.
+
+    Attributes:
+        is_skipped: The test was skipped or failed as expected, or all its subtests were skipped.
+        subtests: For each subtest of a Go test, whether it has passed.
+    """
+
+    __test__ = False
+
+    name: str
+    began_s: float
+    ended_s: float = UNFINISHED
+    failure: Failure | None = None
+    is_skipped: bool = False
+    subtests: Mapping[str, bool] = Factory(dict)
+
+
+@frozen
 class Outcome:
     """How one run of a test ended.
 
@@ -94,6 +135,7 @@ class Outcome:
         has_hung: The test was killed at its time limit.
         output: The last lines of standard output and standard error.
         report: The content of the file that ``REPORT`` stood for.
+        results: The tests that have run, in the order of their execution.
     """
 
     exit_code: int
@@ -102,6 +144,7 @@ class Outcome:
     has_hung: bool = False
     output: tuple[Line, ...] = ()
     report: bytes = b""
+    results: tuple[TestResult, ...] = ()
 
     @property
     def texts(self) -> list[str]:

@@ -7,9 +7,9 @@ import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
-from datetime import datetime
+from contextlib import ExitStack
 from functools import cache
+from itertools import groupby
 from pathlib import Path
 from typing import Any, Final
 
@@ -19,21 +19,21 @@ from kube_actors.campaign.suite import go_recorder
 from kube_actors.campaign.suite.cases import (
     CONTAINED_MAX,
     REPORT,
-    Failure,
-    Line,
+    Member,
     Outcome,
     SuiteError,
     TestCase,
 )
 from kube_actors.campaign.suite.commands import Command
+from kube_actors.campaign.suite.go_output import spec_path
 from kube_actors.cluster.kind_replacement import hide_credentials
 
 _REPLACED: Final = re.compile(
-    r"-test\.(timeout|count|v|testlogfile|outputdir|gocoverdir|\w*profile|trace|shuffle)(=|$)"
-    r"|--?ginkgo\.\w+-report="
+    r"--?test\.(timeout|count|cpu|v|testlogfile|outputdir|gocoverdir|\w*profile|trace|shuffle|bench)"
+    r"(=|$)|--?ginkgo\.\w+-report="
 )
 """The flags that concern a run of the whole package, or name files that Go has since deleted."""
-_OF_ONE_RUN: Final = ("-test.v", "-test.timeout=0")
+_OF_ONE_RUN: Final = ("-test.v=test2json", "-test.fullpath", "-test.timeout=0")
 _OF_ONE_SPEC: Final = (
     "-ginkgo.no-color",
     "-ginkgo.fail-fast",
@@ -41,9 +41,18 @@ _OF_ONE_SPEC: Final = (
     "-ginkgo.timeout=24h",
     f"-ginkgo.json-report={REPORT}",
 )
-_MESSAGE: Final = re.compile(r"( +)(\S+_test\.go):(\d+): ?(.*)")
-_FAILING_CALL: Final = re.compile(r"\.(Error|Fatal|Fail)f?\(|\b(assert|require)\.|\bExpect\(")
-_LOG_CALL: Final = re.compile(r"\.Logf?\(")
+_OF_BATCH: Final = ("-test.failfast=false", "-test.parallel=1")
+_OF_SPEC_BATCH: Final = (
+    "-ginkgo.fail-fast=false",
+    "-ginkgo.seed=1",  # The seed decides the order of the top-level containers.
+    # A process that dies writes no report, so the output must name each spec.
+    "-ginkgo.v",
+    "-ginkgo.vv=false",
+    "-ginkgo.succinct=false",
+)
+_ARGUMENT_MAX: Final = 128 * 1024
+"""Linux's limit for the bytes of one argument."""
+_SPECS_PER_ARGUMENT: Final = 100
 
 
 def build(command: Command, directory: Path, variables: Mapping[str, str]) -> list[TestCase]:
@@ -99,25 +108,49 @@ def list_tests(package: TestCase, execute: Callable[[TestCase], Outcome]) -> lis
 
     Raises SuiteError.
     """
-    selection = _flag(package.arguments, "test.run")
-    top_level, slash, subtests = selection.partition("/")
-    listing = execute(_with(package, f"-test.list={top_level or '.'}"))
-    if listing.exit_code:
-        raise SuiteError.quoting(f"the tests of {package.name} cannot be listed:", listing.texts)
-    names = [text for text in listing.texts if re.fullmatch(r"Test\w*", text)]
+
+    @cache
+    def matching(pattern: str) -> list[str]:
+        listing = execute(_with(package, f"-test.list={pattern or '.'}"))
+        if listing.exit_code:
+            raise SuiteError.quoting(
+                f"the tests of {package.name} cannot be listed:", listing.texts
+            )
+        return [text for text in listing.texts if re.fullmatch(r"Test\w*", text)]
+
+    # -test.list ignores -test.run and -test.skip, so it is given each of their alternatives.
+    names: dict[str, list[Member]] = {}
+    for top_level, subtests in _alternatives(_flag(package.arguments, "test.run")):
+        for name in matching(top_level):
+            names.setdefault(name, []).append(Member(name, subtests))
+    for top_level, subtests in _alternatives(_flag(package.arguments, "test.skip")):
+        for name in matching(top_level) if top_level and not subtests else ():
+            names.pop(name, None)
     specs = list[TestCase]()
     if package.framework == "ginkgo" and names:
         dry_run = execute(_with(package, "-ginkgo.dry-run", f"-ginkgo.json-report={REPORT}"))
         if dry_run.report:
-            runner = names[0] if len(names) == 1 else _spec_runner(dry_run.texts)
+            runner = next(iter(names)) if len(names) == 1 else _spec_runner(dry_run.texts)
             if runner in names:
-                names.remove(runner)
+                del names[runner]
                 specs += _specs(_with(package, f"-test.run=^{runner}$"), dry_run.report)
     plain = evolve(package, framework="go")
-    tests = (
-        evolve(_with(plain, f"-test.run=^{name}${slash}{subtests}"), name=name) for name in names
-    )
-    return [*specs, *tests]
+    return [*specs, *(evolve(plain, name=name, members=tuple(names[name])) for name in names)]
+
+
+def _alternatives(pattern: str) -> Iterator[tuple[str, str]]:
+    """Split a pattern of ``-run`` as Go does, into those of top-level tests and ``/subtests``."""
+    parts, depth = [""], 0
+    for token in re.findall(r"\\.|\[(?:\\.|\[:\w+:\]|[^\]])*\]|.", pattern):
+        depth += (token == "(") - (token == ")")
+        if token == "|" and not depth:
+            yield parts[0], "".join(parts[1:])
+            parts = [""]
+        elif token == "/" and not depth:
+            parts.append(token)
+        else:
+            parts[-1] += token
+    yield parts[0], "".join(parts[1:])
 
 
 def as_one_run(package: TestCase) -> TestCase:
@@ -126,13 +159,49 @@ def as_one_run(package: TestCase) -> TestCase:
     return _with(package, "-test.failfast", *of_ginkgo)
 
 
+def as_batch(tests: TestCase) -> TestCase:
+    """Return the run of the members in series that goes on after a failure. Raises SuiteError."""
+    if any(len(word.encode()) >= _ARGUMENT_MAX for word in selection(tests)):
+        raise SuiteError(
+            f"the names of {len(tests.members)} tests in {tests.directory} do not fit into one"
+            " argument of a process; select fewer tests"
+        )
+    return _with(tests, *(_OF_SPEC_BATCH if tests.framework == "ginkgo" else _OF_BATCH))
+
+
+def selection(test: TestCase) -> list[str]:
+    """Return the arguments with which a test binary runs exactly the members of ``test``."""
+    if test.framework == "ginkgo":
+        texts = sorted(f"{suite} {name}" for name, suite in test.members)
+        starts = range(0, len(texts), _SPECS_PER_ARGUMENT)
+        return [f"-ginkgo.focus=^{_any_of(texts[i : i + _SPECS_PER_ARGUMENT])}$" for i in starts]
+    patterns = "|".join(
+        f"^{_any_of([name for name, scope in test.members if scope == subtests])}${subtests}"
+        for subtests in sorted({member.scope for member in test.members})
+    )
+    return [f"-test.run={patterns}"] if patterns else []
+
+
+def _any_of(texts: Sequence[str]) -> str:
+    """Return a regular expression for exactly these strings, with their common parts only once."""
+    if len(set(texts)) == 1:
+        return _quote_meta(texts[0])
+    head = os.path.commonprefix(texts)  # noqa: RUF071
+    backwards = [text.removeprefix(head)[::-1] for text in texts]
+    tail = os.path.commonprefix(backwards)[::-1]  # noqa: RUF071
+    middles = sorted(text.removeprefix(head).removesuffix(tail) for text in texts)
+    branches = (_any_of(list(group)) for _, group in groupby(middles, lambda text: text[:1]))
+    return f"{_quote_meta(head)}(?:{'|'.join(branches)}){_quote_meta(tail)}"
+
+
 def _with(test: TestCase, *arguments: str) -> TestCase:
     """Return a test with further arguments. Of two values of one flag, Go takes the last."""
     return evolve(test, arguments=(*test.arguments, *arguments))
 
 
 def _flag(arguments: Sequence[str], name: str) -> str:
-    values = [word.partition("=")[2] for word in arguments if word.startswith(f"-{name}=")]
+    words = (word.lstrip("-") for word in arguments)
+    values = [word.partition("=")[2] for word in words if word.startswith(f"{name}=")]
     return values[-1] if values else ""
 
 
@@ -151,7 +220,7 @@ def _specs(runner: TestCase, report: bytes) -> list[TestCase]:
     """Return a test for each spec of a dry run."""
     (suite,) = json.loads(report)
     paths = dict.fromkeys(
-        _path(spec)
+        spec_path(spec)
         for spec in suite["SpecReports"] or ()
         if spec["LeafNodeType"] == "It" and spec["State"] == "passed"
     )
@@ -163,14 +232,13 @@ def _specs(runner: TestCase, report: bytes) -> list[TestCase]:
     arguments = (*_without_focus(runner.arguments), *_OF_ONE_SPEC)
 
     def as_test(name: str, path: tuple[str, ...], specs: Sequence[tuple[str, ...]]) -> TestCase:
-        texts = (" ".join((suite["SuiteDescription"], *spec)) for spec in specs)
-        focus = (f"-ginkgo.focus=^{_quote_meta(text)}$" for text in texts)
         parents = (path[:depth] for depth in reversed(range(1, len(path))))
         parent = next((each for each in parents if len(members[each]) > len(specs)), ())
         return evolve(
             runner,
             name=" ".join(name.split()),
-            arguments=(*arguments, *focus),
+            arguments=arguments,
+            members=tuple(Member(" ".join(spec), suite["SuiteDescription"]) for spec in specs),
             group=" ".join((runner.group, *path[:1])),
             container=container(parent) if parent else None,
         )
@@ -181,10 +249,6 @@ def _specs(runner: TestCase, report: bytes) -> list[TestCase]:
         return as_test(name, path, members[path]) if len(members[path]) <= CONTAINED_MAX else None
 
     return [as_test(" ".join(path), path, [path]) for path in paths]
-
-
-def _path(spec: Mapping[str, Any]) -> tuple[str, ...]:
-    return tuple(filter(None, (*(spec["ContainerHierarchyTexts"] or ()), spec["LeafNodeText"])))
 
 
 def _without_focus(arguments: Iterable[str]) -> Iterator[str]:
@@ -200,65 +264,3 @@ def _without_focus(arguments: Iterable[str]) -> Iterator[str]:
 def _quote_meta(text: str) -> str:
     """Escape text for a regular expression of Go, which refuses some of Python's escapes."""
     return re.sub(r"[\\.+*?()|\[\]{}^$]", r"\\\g<0>", text)
-
-
-def spec_failure(report: bytes, began_at: float) -> Failure | None:
-    """Return the first failure in Ginkgo's report. ``began_at`` is the run's Unix time."""
-    failures = []
-    with suppress(ValueError, KeyError, TypeError):
-        for spec in json.loads(report)[0]["SpecReports"]:
-            if failure := spec.get("Failure"):
-                moment = failure.get("TimelineLocation", {}).get("Time") or spec["EndTime"]
-                at_s = datetime.fromisoformat(moment).timestamp() - began_at
-                message = " ".join((failure["Message"], failure.get("ForwardedPanic", ""))).strip()
-                path, line = failure["Location"]["FileName"], failure["Location"]["LineNumber"]
-                failures.append(Failure.at_line(message, at_s, path, line, " ".join(_path(spec))))
-    return min(failures, key=lambda failure: failure.at_s, default=None)
-
-
-def passes(outcome: Outcome) -> dict[str, bool]:
-    """Return for each test or spec that has passed or was skipped whether it has passed."""
-    lines = (re.match(r" *--- (PASS|SKIP): (\S+)", text) for text in outcome.texts)
-    found = {match[2]: match[1] == "PASS" for match in lines if match}
-    for spec in (json.loads(outcome.report)[0]["SpecReports"] if outcome.report else None) or ():
-        found[" ".join(_path(spec))] = spec["State"] == "passed"
-    return found
-
-
-def has_pass(outcome: Outcome) -> bool:
-    """Check whether a spec has passed, or else a test that has no subtests."""
-    if outcome.report:
-        specs = json.loads(outcome.report)[0]["SpecReports"] or ()
-        return any((spec["LeafNodeType"], spec["State"]) == ("It", "passed") for spec in specs)
-    # Output that lacks its newline precedes the result in the same line.
-    results = re.findall(r"--- (PASS|SKIP): (\S+)", "\n".join(outcome.texts))
-    parents = {name.rpartition("/")[0] for _, name in results}
-    return any(result == "PASS" and name not in parents for result, name in results)
-
-
-def function_failure(output: Sequence[Line], directory: str) -> Failure | None:
-    """Return the panic or the failed assertion in the output of ``-test.v``.
-
-    Logs look like failures there. So this is the first message from a line that can only fail, or
-    else the last message from a helper function.
-    """
-    failed = (re.match(r" *--- FAIL: (\S+)", text) for _, text in output)
-    test, of_helper = next((match[1] for match in failed if match), ""), None
-    for index, (at_s, text) in enumerate(output):
-        if text.startswith("panic: "):
-            return Failure(text, at_s, test=test)
-        if not (match := _MESSAGE.fullmatch(text)):
-            continue
-        lines, indent = [match[4]], f"{match[1]}    "
-        for _, continued in output[index + 1 :]:
-            if not continued.startswith(indent):
-                break
-            lines.append(continued.removeprefix(indent))
-        path = os.path.join(directory, match[2])
-        failure = Failure.at_line("\n".join(lines).strip(), at_s, path, int(match[3]), test)
-        if _LOG_CALL.search(failure.source):
-            continue
-        if _FAILING_CALL.search(failure.source):
-            return failure
-        of_helper = failure
-    return of_helper

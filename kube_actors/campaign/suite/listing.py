@@ -1,6 +1,5 @@
 """Turns a user's test command into its tests."""
 
-import json
 import os
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -8,7 +7,7 @@ from pathlib import Path
 from attrs import evolve
 
 from kube_actors.campaign.suite import go, pytest
-from kube_actors.campaign.suite.cases import Outcome, TestCase
+from kube_actors.campaign.suite.cases import Outcome, TestCase, TestResult
 from kube_actors.campaign.suite.commands import recognize
 
 Execute = Callable[[TestCase], Outcome]
@@ -36,16 +35,48 @@ def as_one_run(program: TestCase) -> TestCase:
     return program if program.framework == "command" else go.as_one_run(program)
 
 
-def passes(test: TestCase, outcome: Outcome) -> dict[str, bool]:
-    """Return for each test of a run without failures whether it has passed, or was skipped."""
-    if test.framework == "pytest":
-        return dict(json.loads(outcome.report or b"{}"))
-    return {} if test.framework == "command" else go.passes(outcome)
+def as_batch(tests: Sequence[TestCase]) -> TestCase:
+    """Return one run of exactly these tests, one after another, that goes on after a failure.
+
+    The framework chooses their order. Raises ValueError unless they are of one ``program``.
+    """
+    if len(programs := {test.program for test in tests}) != 1:
+        raise ValueError(f"a batch needs the tests of one program, but got {sorted(programs)}")
+    first = tests[0]
+    if first.framework == "command":
+        return first
+    members = tuple(dict.fromkeys(member for test in tests for member in test.members))
+    name = first.name if len(tests) == 1 else f"{first.name} and {len(tests) - 1} more"
+    batch = evolve(first, name=name, members=members, container=None)
+    return pytest.as_batch(batch) if first.framework == "pytest" else go.as_batch(batch)
+
+
+def results_of(tests: Sequence[TestCase], outcome: Outcome) -> dict[str, TestResult]:
+    """Return the results of those ``tests`` that have run, by name and in the order of execution.
+
+    A container's result spans the results of its tests, and has their first failure.
+    """
+    owners: dict[str, list[str]] = {}
+    for test in tests:
+        for name in {member.name for member in test.members} or {test.name}:
+            owners.setdefault(name, []).append(test.name)
+    found: dict[str, TestResult] = {}
+    for result in outcome.results:
+        for name in owners.get(result.name, ()):
+            first = found.get(name, result)
+            found[name] = evolve(
+                first,
+                name=name,
+                ended_s=result.ended_s,
+                failure=first.failure or result.failure,
+                is_skipped=first.is_skipped and result.is_skipped,
+            )
+    return found
 
 
 def is_skipped(test: TestCase, outcome: Outcome) -> bool:
-    """Check whether a run without failures has only skipped its tests. pytest's runs fail then."""
-    return test.framework in ("go", "ginkgo") and not go.has_pass(outcome)
+    """Check whether a run of ``test`` without failures has only skipped its tests."""
+    return test.framework != "command" and all(result.is_skipped for result in outcome.results)
 
 
 def list_tests(programs: Sequence[TestCase], execute: Execute) -> list[TestCase]:

@@ -1,5 +1,6 @@
 """Runs one test as a process, and collects its output and its failure."""
 
+import json
 import os
 import subprocess
 import time
@@ -10,11 +11,20 @@ from pathlib import Path
 from typing import Final
 
 import anyio
+from attrs import evolve
 
 from kube_actors.actor.loop import run_in_thread
 from kube_actors.campaign.redaction import truncated
-from kube_actors.campaign.suite import go, pytest
-from kube_actors.campaign.suite.cases import REPORT, Failure, Line, Outcome, TestCase
+from kube_actors.campaign.suite import go, go_output, pytest
+from kube_actors.campaign.suite.cases import (
+    REPORT,
+    UNFINISHED,
+    Failure,
+    Line,
+    Outcome,
+    TestCase,
+    TestResult,
+)
 from kube_actors.host import as_real_user, exit_code, init_command
 from kube_actors.net.namespaces import ClusterNetwork
 
@@ -38,6 +48,9 @@ class TestProcess:
         self._test, self._report = test, scratch / "report.json"
         self._began_s, self._began_at = anyio.current_time(), time.time()
         self._lines: deque[Line] = deque(maxlen=_LINES_MAX)
+        self._is_go = test.framework in ("go", "ginkgo")
+        self._functions = go_output.FunctionReader(test.directory)
+        self._specs = go_output.SpecReader(test)
         self._limit = anyio.CancelScope()
         self.pid, self.prefix = 0, prefix
 
@@ -74,13 +87,26 @@ class TestProcess:
                 duration_s = self.elapsed_s()
                 tasks.cancel_scope.deadline = anyio.current_time() + 1
         report = self._report.read_bytes() if self._report.exists() else b""
-        failure = self._failure(report, duration_s) if code else None
-        if limit.cancelled_caught:
-            failure = Failure(
-                f"the test did not end within {min(limit_s, duration_s):.0f} s", duration_s
-            )
-        lines = tuple(self._lines)
-        return Outcome(code, duration_s, failure, limit.cancelled_caught, lines, report)
+        results, first = self._results(report)
+        lines, has_hung = tuple(self._lines), limit.cancelled_caught
+        last_lines = "\n".join([line.text for line in lines if line.text][-_LAST_LINES:])
+        end = self._functions.panic or Failure(
+            last_lines or "the test failed without output", duration_s
+        )
+        if has_hung:
+            message = f"the test did not end within {min(limit_s, duration_s):.0f} s"
+            first = end = Failure(message, duration_s)
+        if self._test.framework == "command":
+            results = [
+                TestResult(self._test.name, 0, duration_s, end if code or has_hung else None)
+            ]
+        failure = (first or end) if code or has_hung else None
+        for index, result in enumerate(results):
+            if result.ended_s == UNFINISHED:
+                cause = result.failure or evolve(end, test=result.name)
+                results[index] = evolve(result, ended_s=duration_s, failure=cause)
+                failure = failure or cause
+        return Outcome(code, duration_s, failure, has_hung, lines, report, tuple(results))
 
     def _start(
         self,
@@ -102,6 +128,11 @@ class TestProcess:
             for descriptor in descriptors:
                 inherited.callback(os.close, descriptor)
             arguments = list(map(filled, self._test.arguments))
+            if self._is_go:
+                arguments += go.selection(self._test)
+            elif self._test.framework == "pytest":  # No variable is large enough for the members.
+                self._report.unlink(missing_ok=True)
+                Path(f"{self._report}.members").write_text(json.dumps(self._test.members), "ascii")
             routes = network.routes if network else {}
             process = subprocess.Popen(
                 [*self.prefix, *as_real_user(init_command(arguments, signals, holder, routes))],
@@ -122,18 +153,26 @@ class TestProcess:
             chunk = os.read(descriptor, 1 << 16)
             *lines, unfinished = (unfinished + (chunk or b"\n" * bool(unfinished))).split(b"\n")
             unfinished = unfinished[: 4 * _LINE_MAX + 1]  # A character has up to four bytes.
-            texts = (truncated(line.decode(errors="replace").rstrip(), _LINE_MAX) for line in lines)
-            self._lines += (Line(self.elapsed_s(), text) for text in texts)
+            at_s = self.elapsed_s()
+            for line in lines:
+                text = line.decode(errors="replace")
+                if self._is_go:
+                    self._functions.feed(at_s, text)
+                    text = go_output.without_marks(text)
+                if self._test.framework == "ginkgo":
+                    self._specs.feed(at_s, text)
+                self._lines.append(Line(at_s, truncated(text.rstrip(), _LINE_MAX)))
             if not chunk:
                 return
 
-    def _failure(self, report: bytes, ended_s: float) -> Failure:
-        test, lines, found = self._test, list(self._lines), None
+    def _results(self, report: bytes) -> tuple[list[TestResult], Failure | None]:
+        """Return the tests that have begun, and the first failure that the framework reported."""
+        test = self._test
         if test.framework == "pytest":
-            found = pytest.failure(report, self._began_at)
-        elif test.framework == "ginkgo":
-            found = go.spec_failure(report, self._began_at)
-        if not found and test.framework in ("go", "ginkgo"):
-            found = go.function_failure(lines, test.directory)
-        last_lines = [line.text for line in lines if line.text][-_LAST_LINES:]
-        return found or Failure("\n".join(last_lines) or "the test failed without output", ended_s)
+            return pytest.read_report(report, self._began_at)
+        specs, first = go_output.read_report(report, self._began_at)
+        specs, functions = specs or self._specs.results, self._functions.results()
+        first = first or next((each.failure for each in specs + functions if each.failure), None)
+        if test.framework == "ginkgo" and test.members:
+            functions = []  # The only function is the one that runs the specs.
+        return sorted(specs + functions, key=lambda result: result.began_s), first

@@ -2,9 +2,7 @@
 
 import json
 import os
-from collections import Counter
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -13,10 +11,13 @@ from attrs import evolve
 from kube_actors.campaign.suite.cases import (
     CONTAINED_MAX,
     REPORT,
+    UNFINISHED,
     Failure,
+    Member,
     Outcome,
     SuiteError,
     TestCase,
+    TestResult,
 )
 
 _PLUGINS: Final = str(Path(__file__).with_name("plugin"))
@@ -42,8 +43,13 @@ def whole_suite(line: str, variables: Mapping[str, str]) -> TestCase:
 
 
 def as_one_run(suite: TestCase) -> TestCase:
-    """Return the run of all the tests that the command selects, up to the first failure."""
-    return evolve(suite, variables={**suite.variables, "KUBE_ACTORS_SUITE_TEST": "*"})
+    """Return the run of the selected tests up to the first failure."""
+    return evolve(suite, variables={**suite.variables, "KUBE_ACTORS_SUITE_MAXFAIL": "1"})
+
+
+def as_batch(suite: TestCase) -> TestCase:
+    """Return the run of the selected tests that goes on after a failure."""
+    return evolve(suite, variables={**suite.variables, "KUBE_ACTORS_SUITE_MAXFAIL": "0"})
 
 
 def list_tests(suite: TestCase, execute: Callable[[TestCase], Outcome]) -> list[TestCase]:
@@ -51,24 +57,33 @@ def list_tests(suite: TestCase, execute: Callable[[TestCase], Outcome]) -> list[
     listing = execute(suite)
     if listing.exit_code not in (0, _NO_TESTS) or not listing.report:
         raise SuiteError.quoting("pytest cannot list the tests:", listing.texts)
-    listed = json.loads(listing.report)
-    counts = Counter(path for _, path in listed)
+    listed = [Member(*each) for each in json.loads(listing.report)]
+    files: dict[str, list[Member]] = {}
+    for member in listed:
+        files.setdefault(member.scope, []).append(member)
+    run = as_one_run(suite)
 
-    def as_test(name: str, path: str) -> TestCase:
-        chosen = {"KUBE_ACTORS_SUITE_TEST": name, "KUBE_ACTORS_SUITE_FILE": path}
-        file, is_in_file, _ = name.partition("::")
-        has_container = is_in_file and 1 < counts[path] <= CONTAINED_MAX
-        container = as_test(file, path) if has_container else None
-        variables = {**suite.variables, **chosen}
-        return evolve(suite, name=name, group=path, variables=variables, container=container)
+    def as_test(member: Member) -> TestCase:
+        test = evolve(run, name=member.name, group=member.scope, members=(member,))
+        file, is_in_file, _ = member.name.partition("::")
+        if is_in_file and 1 < len(neighbours := files[member.scope]) <= CONTAINED_MAX:
+            return evolve(test, container=evolve(test, name=file, members=tuple(neighbours)))
+        return test
 
-    return [as_test(name, path) for name, path in listed]
+    return list(map(as_test, listed))
 
 
-def failure(report: bytes, began_at: float) -> Failure | None:
-    """Return the failure in the plugin's report. ``began_at`` is the run's Unix time."""
-    with suppress(ValueError):
-        match json.loads(report):
-            case [message, failed_at, path, line, test]:
-                return Failure.at_line(message, failed_at - began_at, path, line, test)
-    return None
+def read_report(report: bytes, began_at: float) -> tuple[list[TestResult], Failure | None]:
+    """Return the results and the first failure of a run. ``began_at`` is its Unix time."""
+    results, first = dict[str, TestResult](), None
+    for line in report.split(b"\n")[:-1]:  # The end of the process may have cut the last line.
+        test, failure = json.loads(line), None
+        if test["failure"]:
+            message, failed_at, path, number = test["failure"]
+            failure = Failure.at_line(message, failed_at - began_at, path, number, test["name"])
+            first = first or failure
+        if test["began_at"]:
+            times = (test["began_at"] - began_at, (test["ended_at"] or UNFINISHED) - began_at)
+            is_skipped = bool(test["ended_at"]) and not (failure or test["has_passed"])
+            results[test["name"]] = TestResult(test["name"], *times, failure, is_skipped)
+    return list(results.values()), first

@@ -15,7 +15,6 @@ from kube_actors.campaign.suite import (
     TestProcess,
     as_one_run,
     list_tests,
-    passes,
 )
 from kube_actors.chaos.record import FailingTest, LeftOutTest
 from kube_actors.chaos.run.health import RunStopped
@@ -106,7 +105,7 @@ class Suite:
                 failing = FailingTest(test.name, failure.message, failure.location)
                 return LeftOutTest(failing, has_passed)
         limit_s = 3 * outcome.duration_s + _SLACK_S
-        self._passing.append(_Required(test, limit_s, passes(test, outcome)))
+        self._passing.append(_Required(test, limit_s, _passes(outcome)))
         return None
 
     async def await_passes(self, timeout_s: float, *, is_upgraded: bool) -> None:
@@ -125,7 +124,7 @@ class Suite:
             outcome = await self._run(test, limit_s)
             if failure := outcome.failure:
                 return FailingTest(failure.test or test.name, failure.message, failure.location)
-            if name := _missing_pass(earlier, passes(test, outcome)):
+            if name := _missing_pass(earlier, _passes(outcome)):
                 return FailingTest(name, "the test is skipped")
         return None
 
@@ -141,6 +140,12 @@ class Suite:
             prefix = hide_credentials(stack, kubeconfig).prefix
             process = TestProcess(test, kubeconfig.parent, prefix)
             return await process.run(environment, limit_s, cluster.wiring.fabric)
+
+
+def _passes(outcome: Outcome) -> dict[str, bool]:
+    """Return for each test and subtest of a run without failures whether it has passed."""
+    subtests = {name: has for each in outcome.results for name, has in each.subtests.items()}
+    return subtests | {each.name: not each.is_skipped for each in outcome.results}
 
 
 def _missing_pass(earlier: Mapping[str, bool], now: Mapping[str, bool]) -> str:

@@ -54,7 +54,11 @@ def specs(*paths, directories=(".",)):
 
 
 def selected(test, paths):
-    patterns = [word.partition("=")[2] for word in test.arguments if "ginkgo.focus" in word]
+    patterns = [
+        word.partition("=")[2]
+        for word in (*test.arguments, *go.selection(test))
+        if "ginkgo.focus" in word
+    ]
     return [p for p in paths if any(re.search(each, " ".join(["Suite", *p])) for each in patterns)]
 
 
@@ -77,16 +81,3 @@ def test_a_package_that_cannot_list_its_tests_is_an_error():
     broken = Outcome(2, 0, output=(Line(0, "panic: no config"),))
     with pytest.raises(SuiteError, match=r"(?s)cannot be listed.*no config"):
         list_tests([TestCase("a", "go", ("a.test",), ".")], lambda program: broken)
-
-
-def test_a_helper_that_logs_is_not_the_failed_assertion(tmp_path):
-    (tmp_path / "b_test.go").write_text('step(t, "create")\nmust(t, err)\n')
-    output = [Line(0, "    b_test.go:1: STEP create"), Line(9, "    b_test.go:2: timed out")]
-    assert go.function_failure(output, str(tmp_path)).message == "timed out"
-
-
-def test_a_logged_error_is_not_the_failed_assertion(tmp_path):
-    (tmp_path / "a_test.go").write_text('t.Logf("%v", err)\nt.Fatal("not ready")\n')
-    texts = ["    a_test.go:1: status 500", "    a_test.go:2: not ready", "        at all", "FAIL"]
-    failure = go.function_failure([Line(*each) for each in enumerate(texts)], str(tmp_path))
-    assert (failure.message, failure.at_s) == ("not ready\nat all", 1)

@@ -5,7 +5,7 @@ from functools import partial
 import pytest
 from attrs import evolve
 
-from kube_actors.campaign.suite import Failure, Line, Outcome, TestCase, is_skipped
+from kube_actors.campaign.suite import Failure, Outcome
 from kube_actors.operators.suite import Found, Tally, judge, verdict_of
 from kube_actors.operators.suite.confirmation import Varies, examine, is_tests_own
 from kube_actors.operators.suite.kinds import NO_EFFECT
@@ -87,20 +87,6 @@ def test_an_exit_at_a_fault_never_passes(message, code):
     tally = Tally(["a"], found=[Found("a", bug)])
     assert verdict_of(tally, lambda *_: "").exit_code == code
     assert verdict_of(evolve(tally, accepted=[tally.found[0].id]), lambda *_: "").passed
-
-
-@pytest.mark.parametrize(
-    ("results", "expected"),
-    [
-        ("--- SKIP: TestA", True),
-        ("--- PASS: TestA|--- SKIP: TestA/one", True),
-        ("--- PASS: TestA|--- SKIP: TestA/one|--- PASS: TestA/two", False),
-        ("no newline--- PASS: TestA (0.00s)", False),
-    ],
-)
-def test_a_go_test_that_only_skips_has_not_passed(results, expected):
-    outcome = Outcome(0, 1, output=tuple(Line(0, text) for text in results.split("|")))
-    assert is_skipped(TestCase("TestA", "go", (), ""), outcome) == expected
 
 
 def retries_late(plan, *, leaves_damage=False):

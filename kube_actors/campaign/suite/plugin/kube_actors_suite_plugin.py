@@ -1,4 +1,4 @@
-"""A pytest plugin that lists the tests of a pytest command, or runs one and reports its failure.
+"""A pytest plugin that lists the tests of a pytest command, or runs some and reports on each.
 
 It is loaded into the user's interpreter, which may lack kube_actors and may be an old Python. Its
 directory is put on ``$PYTHONPATH``, and so holds nothing else.
@@ -9,20 +9,27 @@ from __future__ import annotations
 import json
 import os
 import time
+from collections.abc import Iterator
 from typing import Any
 
-# A pytest that a test starts must not see these.
+import pytest
+
+# A pytest that a test starts must not see these. Without _MAXFAIL, tests are only listed.
 _REPORT = os.environ.pop("KUBE_ACTORS_SUITE_REPORT", "")
-_TEST, _FILE = (os.environ.pop(f"KUBE_ACTORS_SUITE_{name}", "") for name in ("TEST", "FILE"))
-_ALL = "*"
-_failures: list[object] = []
-_has_passed: dict[str, bool] = {}
-"""For each test that has passed or was skipped, whether it has passed."""
+_MAXFAIL = os.environ.pop("KUBE_ACTORS_SUITE_MAXFAIL", "")
+_BLANK = dict.fromkeys(("name", "began_at", "ended_at", "failure", "has_passed", "is_set_up"))
+_chosen: dict[str, str] = {}
+"""The file of each test that is to run. If it is empty, all tests run."""
+_test: dict[str, Any] = dict(_BLANK)
+"""What is known of the running test. Each change is a line of the report, to survive a crash."""
+_verdicts: set[str] = set()
 
 
-def _write(value: object) -> None:
-    with open(_REPORT, "w", encoding="ascii") as file:
-        json.dump(value, file)
+def _write(**changes: object) -> None:
+    _test.update(changes)
+    if _MAXFAIL:
+        with open(_REPORT, "a", encoding="ascii") as file:
+            file.write(json.dumps(_test) + "\n")
 
 
 def pytest_load_initial_conftests(early_config: Any, args: list[str]) -> None:
@@ -33,51 +40,89 @@ def pytest_load_initial_conftests(early_config: Any, args: list[str]) -> None:
         args.append("--numprocesses=0")
     if early_config.pluginmanager.hasplugin("pytest_cov"):
         args.append("--cov-fail-under=0")
-    args.append("--exitfirst" if _TEST else "--collect-only")
+    args.append(f"--maxfail={_MAXFAIL}" if _MAXFAIL else "--collect-only")
+    with open(f"{_REPORT}.members", encoding="ascii") as file:
+        _chosen.update(json.load(file))
 
 
 def pytest_configure(config: Any) -> None:
-    """Collect only the file of the chosen test."""
-    if _FILE:
-        config.args = [_FILE]
+    """Collect only the files of the chosen tests."""
+    if _chosen:
+        config.args = list(dict.fromkeys(_chosen.values()))
 
 
 def pytest_collection_modifyitems(items: list[Any]) -> None:
-    """Keep only the chosen test, or the tests of the chosen file."""
-    if _TEST not in ("", _ALL):
-        items[:] = [item for item in items if _TEST in (item.nodeid, item.nodeid.split("::")[0])]
+    """Keep only the chosen tests."""
+    if _chosen:
+        items[:] = [item for item in items if item.nodeid in _chosen]
 
 
 def pytest_collection_finish(session: Any) -> None:
     """Write the list of tests."""
-    if _REPORT and not _TEST:
-        _write([[item.nodeid, str(item.fspath)] for item in session.items])
+    if _REPORT and not _MAXFAIL:
+        with open(_REPORT, "w", encoding="ascii") as file:
+            json.dump([[item.nodeid, str(item.fspath)] for item in session.items], file)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item: Any, nextitem: Any) -> object:
+    """Begin a test, and run it without the plugins that would repeat it after a failure."""
+    _write(**{**_BLANK, "name": item.nodeid, "began_at": time.time()})
+    plugins = item.config.pluginmanager
+    if _MAXFAIL and any(map(plugins.hasplugin, ("rerunfailures", "flaky"))):
+        return plugins.getplugin("runner").pytest_runtest_protocol(item, nextitem)
+    return None
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_fixture_setup(fixturedef: Any) -> Iterator[None]:
+    """Leave session fixtures out of the times of the tests that set them up and tear them down."""
+    yield
+    if fixturedef.scope == "session":
+        fixturedef.addfinalizer(_end)  # The finalizer that is added last runs first.
+        if not _test["is_set_up"]:
+            _write(began_at=time.time())
+
+
+def _end() -> None:
+    if _test["is_set_up"] and not _test["ended_at"]:
+        _write(ended_at=time.time())
+
+
+def pytest_runtest_logreport(report: Any) -> None:
+    """Note the result of a test's set-up, call or teardown."""
+    _test["is_set_up"] = True
+    if report.when == "call" and report.passed:
+        _verdicts.add("passed")
+        _test["has_passed"] = True
+    elif report.failed and isinstance(report.longrepr, str):  # A strict xfail has no exception.
+        _fail(report.nodeid, report.longrepr, time.time())
+
+
+def pytest_runtest_logfinish() -> None:
+    """End a test."""
+    _end()
 
 
 def pytest_exception_interact(node: Any, call: Any) -> None:
-    """Write the first exception, with the innermost line of the project's code that it passed."""
-    if not _TEST or _failures:
-        return
-    _failures.append(call)
+    """Note an exception, with the innermost line of the project's code that it passed."""
     root = str(node.config.rootdir)
     frames = [(str(entry.path), entry.lineno + 1) for entry in call.excinfo.traceback]
     own = [each for each in frames if each[0].startswith(root) and "site-packages" not in each[0]]
     failed_at = getattr(call, "stop", time.time())
-    _write([call.excinfo.exconly(), failed_at, *(own or frames)[-1], node.nodeid])
+    _fail(node.nodeid, call.excinfo.exconly(), failed_at, *(own or frames)[-1])
+
+
+def _fail(name: str, message: str, failed_at: float, path: str = "", line: int = 0) -> None:
+    _verdicts.add("failed")
+    if not _test["failure"]:
+        _write(name=name, failure=[message, failed_at, path, line])
 
 
 def pytest_sessionfinish(session: Any) -> None:
-    """Fail a run without a pass, or with a rerun after a failure; else write the results."""
-    if _TEST and not (_failures or any(_has_passed.values())):
-        _failures.append(session)
-        _write(["the test is skipped, or is expected to fail", time.time(), "", 0, ""])
-    if _failures:
+    """Fail a run without a pass, or with a rerun after a failure."""
+    if _MAXFAIL and not _verdicts and not session.shouldstop:
+        _test.update(_BLANK)
+        _fail("", "the test is skipped, or is expected to fail", time.time())
+    if _MAXFAIL and "failed" in _verdicts:
         session.exitstatus = 1
-    elif _TEST:
-        _write(_has_passed)
-
-
-def pytest_runtest_logreport(report: Any) -> None:
-    """Note each test that has passed or was skipped."""
-    if report.skipped or (report.when == "call" and report.passed):
-        _has_passed[report.nodeid] = report.passed
