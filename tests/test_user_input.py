@@ -42,6 +42,7 @@ NOT_USERS_TEXT = {
     "cli.snapshot": "binary snapshots",
     "client.streaming.archives": "files that are copied into a pod as they are",
     "campaign.suite.go": "test binaries, and what the recorder wrote about them",
+    "campaign.suite.plugin.kube_actors_suite_plugin": "the list of tests that it is given",
     "campaign.suite.process": "the report of a test framework",
     "operators.suite.processes": "/proc",
     "operators.suite.tap": "/proc",

@@ -4,6 +4,7 @@ import json
 import mmap
 import os
 import re
+import shlex
 import subprocess
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -30,9 +31,9 @@ from kube_actors.cluster.kind_replacement import hide_credentials
 
 _REPLACED: Final = re.compile(
     r"--?test\.(timeout|count|cpu|v|testlogfile|outputdir|gocoverdir|\w*profile|trace|shuffle|bench)"
-    r"(=|$)|--?ginkgo\.\w+-report="
+    r"(=|$)|--?ginkgo\.(\w+-report=|(succinct|fd)\b)"
 )
-"""The flags that concern a run of the whole package, or name files that Go has since deleted."""
+"""The flags that concern a run of the whole package, name deleted files, or shorten the output."""
 _OF_ONE_RUN: Final = ("-test.v=test2json", "-test.fullpath", "-test.timeout=0")
 _OF_ONE_SPEC: Final = (
     "-ginkgo.no-color",
@@ -48,7 +49,6 @@ _OF_SPEC_BATCH: Final = (
     # A process that dies writes no report, so the output must name each spec.
     "-ginkgo.v",
     "-ginkgo.vv=false",
-    "-ginkgo.succinct=false",
 )
 _ARGUMENT_MAX: Final = 128 * 1024
 """Linux's limit for the bytes of one argument."""
@@ -56,43 +56,34 @@ _SPECS_PER_ARGUMENT: Final = 100
 
 
 def build(command: Command, directory: Path, variables: Mapping[str, str]) -> list[TestCase]:
-    """Build the packages of a ``go test`` into ``directory``, and return each as one test.
+    """Build the packages of a command into ``directory``, and return each as one test.
 
-    Go itself reads the command's flags, and hands each binary to ``go_recorder``. Raises
-    SuiteError.
+    The command itself reads its flags, and hands each binary to ``go_recorder``. Raises SuiteError.
     """
-    recorder = [sys.executable, "-I", "-S", go_recorder.__file__, str(directory)]
-    execute = " ".join(f'"{word}"' for word in recorder)
-    environment = {**os.environ, **variables}
-    ours = '-vet=off -count=1 -exec "$KUBE_ACTORS_GO_EXEC"'
-    line = re.sub(r"(\bgo[\d.]*\s+(-C[ =]\S+\s+)?test(\s+-C[ =]\S+)?)", rf"\1 {ours}", command.line)
+    mode = "start-ginkgo" if command.framework == "ginkgo" else "start"
+    recorder = shlex.join([sys.executable, "-I", "-S", go_recorder.__file__, mode, str(directory)])
+    line = f"{command.setting}{recorder} {command.words}"
     with ExitStack() as stack:
         done = subprocess.run(
             [*hide_credentials(stack).prefix, "/bin/sh", "-c", line],
-            env=environment | {"KUBE_ACTORS_GO_EXEC": execute},
+            env={**os.environ, **variables},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             check=False,
         )
     if done.returncode:
-        output = done.stdout.decode(errors="replace").splitlines()
+        text = re.sub(r"\x1b\[[\d;]*m", "", done.stdout.decode(errors="replace"))
+        output = text.partition("ginkgo run <FLAGS>")[0].splitlines()  # Its usage follows an error.
         raise SuiteError.quoting(f"the build failed with exit code {done.returncode}:", output)
     packages = (_package(path) for path in directory.glob("*/start.json"))
-    kept = (
-        package
-        for package in packages
-        if not any(part in package.name for part in command.skipped_packages)
-    )
-    return sorted(kept, key=lambda package: package.name)
+    return sorted(packages, key=lambda package: package.name)
 
 
 def _package(start_file: Path) -> TestCase:
     directory, arguments, environment = json.loads(start_file.read_bytes())
     variables = {
-        name: value
-        for name, value in environment.items()
-        if os.environ.get(name) != value and name != "KUBE_ACTORS_GO_EXEC"
+        name: value for name, value in environment.items() if os.environ.get(name) != value
     }
     with open(arguments[0], "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as code:
         has_ginkgo = code.find(b"onsi/ginkgo/v2.RunSpecs") >= 0

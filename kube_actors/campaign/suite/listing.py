@@ -21,7 +21,7 @@ def build(line: str, directory: Path, variables: Mapping[str, str]) -> list[Test
     SuiteError.
     """
     command = recognize(line)
-    if command.framework == "go":
+    if command.framework in ("go", "ginkgo"):
         return go.build(command, directory, variables)
     if command.framework == "pytest":
         return [pytest.whole_suite(line, variables)]
