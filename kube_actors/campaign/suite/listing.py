@@ -38,7 +38,8 @@ def as_one_run(program: TestCase) -> TestCase:
 def as_batch(tests: Sequence[TestCase]) -> TestCase:
     """Return one run of exactly these tests, one after another, that goes on after a failure.
 
-    The framework chooses their order. Raises ValueError unless they are of one ``program``.
+    The framework chooses their order. Go may run a parallel test between the parallel subtests of
+    another. Raises ValueError unless the tests are of one ``program``.
     """
     if len(programs := {test.program for test in tests}) != 1:
         raise ValueError(f"a batch needs the tests of one program, but got {sorted(programs)}")
