@@ -414,14 +414,17 @@ def _run_worker(
     """
     if mask is None:  # A forked task must see Ctrl-C, to stop the programs that it started.
         signal.signal(signal.SIGINT, signal.SIG_IGN)
-    threading.Thread(target=_exit_with_parent, daemon=True).start()
+    watchdog = threading.Thread(target=_exit_with_parent, daemon=True)
+    if mask is None:
+        watchdog.start()
     _KEEP.set(lambda result: connection.send(WithSecrets(_Kept(result))))
     channel: Channel[Any, Any] = Channel(connection)
     with suppress(KeyboardInterrupt):
         try:
+            prepare()  # A fork has no threads yet, which would rule out a user namespace.
             if mask is not None:
+                watchdog.start()
                 signal.pthread_sigmask(signal.SIG_SETMASK, mask)
-            prepare()
             gc.freeze()  # Imported objects never become garbage, so do not scan them again.
             connection.send(None)
             serve(channel)

@@ -97,6 +97,7 @@ if TYPE_CHECKING:
     from kube_actors.host.user_namespace import (
         as_namespace_root,
         as_real_user,
+        enter_private_network,
         enter_user_namespace,
     )
 else:
@@ -155,6 +156,7 @@ else:
             "kube_actors.host.user_namespace": [
                 "as_namespace_root",
                 "as_real_user",
+                "enter_private_network",
                 "enter_user_namespace",
             ],
         },
@@ -220,6 +222,7 @@ __all__ = [
     "HttpChild",
     "as_namespace_root",
     "as_real_user",
+    "enter_private_network",
     "enter_user_namespace",
     "has_other_ids",
     "has_subordinate_ids",

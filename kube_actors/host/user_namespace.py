@@ -12,9 +12,11 @@ import select
 import shutil
 import signal
 import socket
+import struct
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import Final, NamedTuple
 
 from kube_actors.host import outside
@@ -22,6 +24,7 @@ from kube_actors.host.features import SUBORDINATE_IDS
 from kube_actors.host.user_ids import has_other_ids, map_subordinate_ids
 
 _CLONE_NEWUSER: Final = 1 << 28
+_SIOCSIFFLAGS, _IFF_UP, _CAPABILITY_VERSION_3 = 0x8914, 1, 0x20080522
 _DYING_S: Final = 1.0
 """How long to wait, after a process was killed, for its pods to end before cleaning up."""
 _AS_USER: Final = """
@@ -70,6 +73,27 @@ def enter_user_namespace(clean_up: Callable[[], object]) -> str:
     outside.use_agent(ours)
     _clean_up_after_kill(clean_up)
     return ""
+
+
+def enter_private_network() -> None:
+    """Move a process without threads into a network with only loopback. Raises OSError."""
+    import fcntl
+
+    uid, gid = os.geteuid(), os.getegid()
+    try:
+        os.unshare(os.CLONE_NEWNET)
+        is_privileged = True
+    except PermissionError:
+        os.unshare(os.CLONE_NEWNET | os.CLONE_NEWUSER)
+        is_privileged = False
+        maps = {"setgroups": "deny", "uid_map": f"{uid} {uid} 1", "gid_map": f"{gid} {gid} 1"}
+        for name, text in maps.items():
+            Path("/proc/self", name).write_text(text, "ascii")
+    with socket.socket() as control:
+        fcntl.ioctl(control, _SIOCSIFFLAGS, struct.pack("16sh22x", b"lo", _IFF_UP))
+    if not is_privileged:
+        # A tracer loses the new namespace's capabilities at its start, and may not trace more.
+        ctypes.CDLL(None).capset(struct.pack("Ii", _CAPABILITY_VERSION_3, 0), bytes(24))
 
 
 def real_user_id() -> int:

@@ -13,6 +13,8 @@ from tests.docs.markdown import escaped, generated_note
 _EXAMPLES = {
     "expect": "No run creates the ConfigMap that you expect.",
     "suite": "The error of a status update is dropped, so a finished Job is never reported.",
+    "permissions": "The operator creates Secrets, and its role lacks that rule.",
+    "flaky-test": "A test waits for a Job, and then reads the owner's status without waiting.",
     "always": "An object that you require is missing for a moment.",
     "final-state": "After a crash, a handler runs again and creates a second backup.",
     "race": "Two handlers write `status.phase`, and either may be the last.",

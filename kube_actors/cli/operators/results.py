@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from kube_actors.operators import Diagnosis, Trigger, Verdict
 
 _NOT_REPLAYED = {"seeds", "seed", "explore", "place", "inject", "budget", "findings", "report"}
-_NOT_REPLAYED |= {"scenarios", "time", "runs", "json", "accepted", "update_accepted"}
+_NOT_REPLAYED |= {"scenarios", "time", "runs", "json", "accepted", "update_accepted", "shard"}
 
 
 class SearchOutput:

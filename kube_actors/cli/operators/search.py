@@ -20,9 +20,9 @@ from kube_actors.cli.operators.stand_ins import (
     save_stand_ins,
     stand_in_options,
 )
-from kube_actors.cli.operators.suite import suite_option, test_suite
+from kube_actors.cli.operators.suite import suite_options, test_suite
 from kube_actors.cli.output import echo, show_progress
-from kube_actors.cli.parameters import NODES, InputPath, Manifest, Number, is_given
+from kube_actors.cli.parameters import NODES, InputPath, Manifest, Number, is_given, reject_given
 
 _INPUT = InputPath(dir_okay=True)
 _COUNT = click.IntRange(1)
@@ -47,12 +47,12 @@ _OPTIONS = {"steps": "--step", "faults": "--fault", "stand_ins": "--stand-ins"} 
         "The operator's pods and servers": "--runtime --images --stand-ins --save-stand-ins",
         "Checks": "--expect --always --ignore --without --accepted --update-accepted",
         "The search": "--explore --fault --list --point --inject --schedules --budget --findings "
-        "--seed --runs --seeds --jobs --no-cache",
+        "--seed --runs --seeds --jobs --shard --flakes --no-cache",
         "The cluster and its clock": "--masters --nodes --kubernetes-version --quiet --settle "
         "--pace --skip-idle",
     },
 )
-@suite_option
+@suite_options
 @configuration_options
 @record_option
 @click.option(
@@ -235,7 +235,8 @@ def test(
         if (operator, python) != (None, None):
             raise click.UsageError("--suite replaces --operator and --python: give only one")
         sys.exit(test_suite(options, campaign))
-    del options["suite"]
+    reject_given("--suite", "--flakes", "--shard")
+    del options["suite"], options["flakes"], options["shard"]
     pace = options.pop("pace")
     shown = SearchOutput(click.get_current_context(), campaign)
     options |= {"faults": campaign.faults, "jobs": campaign.jobs}

@@ -1,6 +1,8 @@
 """``kube-actors test --suite``: reads its options, runs the search, and prints the verdict."""
 
+import re
 import time
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -17,22 +19,35 @@ from kube_actors.cli.progress import UNBOUNDED, ProgressBar
 from kube_actors.cli.user_ids import map_user_ids
 
 if TYPE_CHECKING:
-    from kube_actors.operators.suite import Clusters, Settings, Tally
+    from kube_actors.operators.suite import Clusters, Settings, Shard, Tally
 
 _OPTIONS: Final = (
     *("suite", "scenarios", "list_scenarios", "inject", "fault", "without", "explore"),
     *("accepted", "update_accepted", "no_cache", "budget", "findings", "time", "jobs"),
     *("report", "json", "build", "env", "setup", "nodes", "runtime", "images", "skip_idle"),
-    "kubernetes_version",
+    *("kubernetes_version", "flakes", "shard"),
 )
-_ORACLES: Final = ("quiescence", "finalizers")
+_ORACLES: Final = ("quiescence", "finalizers", "permissions")
 _TIME_S: Final = 300.0
 
-suite_option = click.option(
-    "--suite",
-    metavar="COMMAND",
-    help="Inject faults under the operator's own tests, such as 'go test ./...' or 'pytest'.",
-)
+
+def suite_options[F: Callable[..., Any]](command: F) -> F:
+    """Add ``--suite``, and the options that apply only to it."""
+    command = click.option(
+        "--shard",
+        metavar="N/TOTAL",
+        help="With --suite: try only this machine's part of the faults, such as 2/4.",
+    )(command)
+    command = click.option(
+        "--flakes",
+        is_flag=True,
+        help="With --suite: search for tests that fail if one watch event or write comes late.",
+    )(command)
+    return click.option(
+        "--suite",
+        metavar="COMMAND",
+        help="Inject faults under the operator's own tests, such as 'go test ./...' or 'pytest'.",
+    )(command)
 
 
 def test_suite(options: dict[str, Any], campaign: CampaignOptions) -> int:
@@ -75,7 +90,7 @@ def test_suite(options: dict[str, Any], campaign: CampaignOptions) -> int:
 
 def _settings(options: dict[str, Any], campaign: CampaignOptions) -> "Settings":
     from kube_actors.operators import default_cache
-    from kube_actors.operators.suite import FAULTS, Settings, check_fault, parse_point
+    from kube_actors.operators.suite import DELAYS_S, FAULTS, Settings, check_fault, parse_point
 
     for option in click.get_current_context().command.params:
         if option.name and option.name not in _OPTIONS and is_given(option.name):
@@ -90,7 +105,7 @@ def _settings(options: dict[str, Any], campaign: CampaignOptions) -> "Settings":
     without = " ".join(options["without"]).replace(",", " ").split()
     if unknown := set(without) - set(_ORACLES):
         raise click.UsageError(
-            f"--without: the oracles of --suite are {' and '.join(_ORACLES)}, not {min(unknown)!r}"
+            f"--without: the oracles of --suite are {', '.join(_ORACLES)}, not {min(unknown)!r}"
         )
     faults = []
     for name in campaign.faults:
@@ -100,6 +115,11 @@ def _settings(options: dict[str, Any], campaign: CampaignOptions) -> "Settings":
         faults += variants or [name]
     with as_usage_error(ValueError, prefix="--inject: "):
         point = parse_point(options["inject"][0]) if options["inject"] else None
+    if options["flakes"] and (faults or (point and point.fault not in DELAYS_S)):
+        raise click.UsageError("--flakes injects only delays: omit --fault and --inject")
+    if options["shard"] and point:
+        raise click.UsageError("--inject makes one run, which machines cannot share: omit --shard")
+    shard = _shard(options["shard"] or "1/1")
     if options["build"]:
         run_build(options["build"], sandbox=False)
     return Settings(
@@ -108,14 +128,24 @@ def _settings(options: dict[str, Any], campaign: CampaignOptions) -> "Settings":
         variables=parse_variables(options["env"]),
         names=options["scenarios"],
         point=point,
-        faults=faults or FAULTS,
+        faults=DELAYS_S if options["flakes"] else faults or FAULTS,
         without=without,
         time_s=campaign.time_s or _TIME_S,
         runs_max=options["budget"] if is_given("budget") else UNBOUNDED,
         findings_max=options["findings"],
         jobs=campaign.jobs,
+        shard=shard,
         cache=None if options["no_cache"] else default_cache(),
     )
+
+
+def _shard(text: str) -> "Shard":
+    from kube_actors.operators.suite import Shard
+
+    found = re.fullmatch(r"([0-9]{1,4})/([0-9]{1,4})", text)
+    if not (found and 1 <= int(found[1]) <= int(found[2])):
+        raise click.UsageError(f"--shard takes N/TOTAL with N from 1, such as 2/4, not {text!r}")
+    return Shard(int(found[1]), int(found[2]))
 
 
 def _clusters(options: dict[str, Any]) -> "Clusters":
@@ -165,7 +195,7 @@ def _command_with(context: click.Context, *words: str) -> str:
     from kube_actors.campaign.redaction import current_redactor
 
     is_continued = "--scenario" not in words
-    kept = ("accepted", "scenarios") if is_continued else ("accepted",)
+    kept = ("accepted", "scenarios", "shard") if is_continued else ("accepted",)
     own = given_words(context, dict(context.params), words, kept)
     return current_redactor().command(["kube-actors", "test", *own, *words])
 
@@ -192,7 +222,9 @@ def _finish(tally: "Tally", campaign: CampaignOptions, error: str = "") -> int:
     except (OSError, ValueError) as write_error:
         echo(f"error: {write_error}", err=True)
         verdict = suite.verdict_of(tally, commands, str(write_error))
-    campaign.finish(verdict, runs=tally.runs, left_out=list(tally.left_out))
+    campaign.finish(
+        verdict, runs=tally.runs, runs_with_faults=tally.faulted_runs, left_out=list(tally.left_out)
+    )
     if tally.runs:
         echo("", closing.verdict_line(verdict), *closing.last_lines(verdict, files))
     return verdict.exit_code

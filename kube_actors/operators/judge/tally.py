@@ -203,6 +203,7 @@ class Tally[F: Failure]:
                 **{name: self.comparisons.get(name) for name in (ORACLE, DRIFT)},
                 **dict.fromkeys(("final-state", "no-loss"), self.runs),
                 **dict.fromkeys(("finalizers", "no-leak", "progress", "goal"), test.steps),
+                **dict.fromkeys(("suite", "permissions", "flaky-test"), False),  # Of --suite.
             }
             evidence.checked = {name for name in INVARIANTS if preconditions.get(name, True)}
             evidence.checked -= {*test.without}

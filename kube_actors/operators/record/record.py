@@ -17,6 +17,8 @@ from kube_actors.operators.record.instants import NEAR_S, UNIX_TIME, instant_of,
 INVARIANTS: Mapping[str, str] = {
     "expect": "the `expect` checks pass once the faults have stopped",
     "suite": "with --suite, a test that passes without faults also passes with a fault",
+    "permissions": "with --suite, the role in config/rbac allows each request of the operator",
+    "flaky-test": "with --suite --flakes, a test also passes if one event or write comes late",
     "always": "the `always` checks pass after every change",
     "final-state": "the final state is the same as without faults",
     "race": "without faults, every timing of requests leads to the same final state",

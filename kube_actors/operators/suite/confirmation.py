@@ -3,7 +3,7 @@
 Each function is a generator, which yields the plan of a run and is sent that run's record.
 """
 
-from collections.abc import Collection, Generator, Sequence
+from collections.abc import Callable, Collection, Generator, Sequence
 from typing import Final, TypeVar
 
 from attrs import evolve, frozen
@@ -15,6 +15,7 @@ from kube_actors.operators.suite.kinds import EVENT
 from kube_actors.operators.suite.record import (
     CRASHES,
     ERROR,
+    LIFECYCLE_FAULTS,
     PATIENCE_S,
     Call,
     Hold,
@@ -78,6 +79,8 @@ def examine(
     failed: Run, symptom: Symptom, baselines: Sequence[Run], without: Collection[str]
 ) -> Steps[Conclusion]:
     """Decide about the symptom of a run, given the test's fault-free runs."""
+    if failed.plan.point and failed.plan.point.fault in LIFECYCLE_FAULTS:
+        return (yield from _examine_lifecycle(failed, symptom, baselines, without))
     is_own = yield from _has_hit_test(failed, symptom)
     if is_own:
         return judge.OWN_REQUEST
@@ -107,11 +110,7 @@ def examine(
     given_s = yield from _give_time(failed, symptom, baselines, may_reorder=not surplus)
     if given_s is None or (symptom.invariant == "finalizers" and not given_s):
         return judge.IMPATIENT
-    reruns: list[Run] = []
-    repeats = 0
-    while repeats < _RERUNS_NEEDED and len(reruns) - repeats <= _RERUNS_MAX - _RERUNS_NEEDED:
-        reruns.append((yield failed.plan))
-        repeats += is_same(reruns[-1])
+    reruns, repeats = yield from _rerun(failed.plan, is_same)
     if not (repeats or any(run.outcome.failure for run in reruns)):
         return judge.NOT_CONFIRMED
     if (yield from _fails_at_any_restart(failed)):
@@ -122,6 +121,44 @@ def examine(
     is_certain = is_lasting and repeats == _RERUNS_NEEDED and is_own is not None
     recurrence = 1 + repeats, 1 + len(reruns)
     differences = (*surplus, *unusual)
+    return Bug(symptom, failed, recurrence, differences, given_s, is_undecided=not is_certain)
+
+
+def _rerun(plan: SuiteRunPlan, is_same: Callable[[Run], bool]) -> Steps[tuple[list[Run], int]]:
+    """Repeat a plan until its symptom has recurred often enough, or no longer can."""
+    reruns: list[Run] = []
+    repeats = 0
+    while repeats < _RERUNS_NEEDED and len(reruns) - repeats <= _RERUNS_MAX - _RERUNS_NEEDED:
+        reruns.append((yield plan))
+        repeats += is_same(reruns[-1])
+    return reruns, repeats
+
+
+def _examine_lifecycle(
+    failed: Run, symptom: Symptom, baselines: Sequence[Run], without: Collection[str]
+) -> Steps[Conclusion]:
+    """Decide about a lifecycle fault, during which the test was meant to be blocked."""
+
+    def has_symptom(run: Run) -> bool:
+        return symptom in judge.symptoms_of(run, baselines, without)
+
+    assert failed.plan.hold
+    assert failed.held
+    if judge.symptoms_of((yield SuiteRunPlan(hold=failed.plan.hold)), baselines, without):
+        return judge.NOT_BLOCKED
+    if not (yield from is_tests_own(baselines[0], failed.held)):
+        return judge.NOT_BLOCKED
+    long_hold = evolve(failed.plan.hold, seconds=PATIENCE_S)
+    patient = yield evolve(failed.plan, hold=long_hold)
+    if patient.hit and not (patient.outcome.failure or has_symptom(patient)):
+        return judge.IMPATIENT
+    given_s = patience.time_given_s(patient) if has_symptom(patient) else 0.0
+    reruns, repeats = yield from _rerun(failed.plan, has_symptom)
+    if not (repeats or any(run.outcome.failure for run in reruns)):
+        return judge.NOT_CONFIRMED
+    is_certain = bool(given_s) and repeats == _RERUNS_NEEDED
+    recurrence = 1 + repeats, 1 + len(reruns)
+    differences = tuple(judge.unusual_values(failed, baselines))
     return Bug(symptom, failed, recurrence, differences, given_s, is_undecided=not is_certain)
 
 

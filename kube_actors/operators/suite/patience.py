@@ -39,7 +39,7 @@ def find_holds(run: Run, symptom: Symptom, *, may_reorder: bool) -> list[Hold]:
         reads = [call for call in after if call.kind.verb in READS and call.at_s <= failed_s(run)]
         holds += _of_polls(reads, hit)
         if may_reorder:
-            holds += map(_of_response, list(_triggers(calls, hit))[:2])
+            holds += map(_of_response, list(triggers(calls, hit))[:2])
         clean_up = (c for c in after if c.at_s > failed_s(run) or c.kind.verb == "delete")
         holds += [Hold(call.kind, PATIENCE_S) for call in clean_up][:1]
     return list(dict.fromkeys(holds))
@@ -56,7 +56,7 @@ def _of_polls(reads: Sequence[Call], hit: Call) -> Iterator[Hold]:
     yield Hold(reads[-1].kind, PATIENCE_S)
 
 
-def _triggers(calls: Sequence[Call], hit: Call) -> Iterator[Call]:
+def triggers(calls: Sequence[Call], hit: Call) -> Iterator[Call]:
     """Yield the writes before a fault that probably come from the test, the latest first."""
     owned = {(call.kind.resource, call.name) for call in calls if OWNED in call.kind.fields}
     for call in reversed(calls):

@@ -3,19 +3,34 @@
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from typing import Final, NamedTuple
+from zlib import crc32
+
+import orjson
 
 from kube_actors.operators.record.record import NOISE
-from kube_actors.operators.suite.kinds import EVENT, NO_EFFECT, OWNED, Kind
+from kube_actors.operators.suite.judge import is_work
+from kube_actors.operators.suite.kinds import EVENT, NO_EFFECT, OWNED, Kind, changes, field_names
+from kube_actors.operators.suite.patience import triggers
 from kube_actors.operators.suite.record import (
+    BEGINS_WITHIN_S,
+    BLOCKED_S,
     CONFLICT,
     CRASHES,
     ERROR,
+    LEFTOVERS,
+    LIFECYCLE_FAULTS,
+    LOST_DEPENDENT,
     LOST_RESPONSE,
+    SLOW_COLLECTOR,
+    SLOW_TERMINATION,
     THROTTLED,
     WATCH_FAULTS,
     Call,
+    Dependents,
+    Hold,
     Point,
     Run,
+    SuiteRunPlan,
 )
 
 _CALLS_PER_KIND_MAX: Final = 6
@@ -40,11 +55,13 @@ class Candidate(NamedTuple):
     """A point, and what the search needs for its order.
 
     ``is_repaired`` says that a later write to the same object may repair the damage of the fault.
+    ``variant`` tells apart the points of one fault and kind that make different states.
     """
 
     point: Point
     promise: Promise
     is_repaired: bool
+    variant: str = ""
 
 
 def find_candidates(run: Run) -> list[Candidate]:
@@ -76,12 +93,60 @@ def find_candidates(run: Run) -> list[Candidate]:
             return Promise.READ
         return Promise.HIGH if operators or _is_typical(call.kind) else Promise.WRITE
 
-    return [
+    at_requests = [
         Candidate(Point(fault, kind, call.nth), promise(call), is_repaired(call))
         for kind, calls in calls_by_kind.items()
         for call in _representatives(sorted(calls, key=lambda call: (is_repaired(call), -call.nth)))
         for fault in _faults(call, run)
     ]
+    return [*at_requests, *_lifecycle_candidates(run)]
+
+
+def _lifecycle_candidates(run: Run) -> Iterator[Candidate]:
+    """Yield the first and the last point of each lifecycle fault at each kind of request."""
+    found: dict[tuple[str, Kind], list[Candidate]] = {}
+    for call in (each for each in run.calls if each.is_applied and is_work(each)):
+        for fault in LIFECYCLE_FAULTS:
+            if lifecycle_plan(point := Point(fault, call.kind, call.nth), call, run):
+                variant = _state_of(call.dependents) if call.dependents else ""
+                candidate = Candidate(point, Promise.HIGH, is_repaired=False, variant=variant)
+                found.setdefault(point[:2], []).append(candidate)
+    for candidates in found.values():
+        yield from dict.fromkeys((candidates[0], candidates[-1]))
+
+
+def _state_of(dependents: Dependents) -> str:
+    """Return a digest of the kinds of some objects, and of the fields in their statuses."""
+    objects = (orjson.loads(text) for _, text in dependents.objects)
+    changed = (
+        (obj["kind"], changes(obj, {}, is_patch=True, subresource="status")) for obj in objects
+    )
+    states = sorted({(kind, field_names(fields)) for kind, fields in changed})
+    return f"{crc32(ascii(states).encode()):08x}"
+
+
+def lifecycle_plan(point: Point, call: Call, run: Run) -> SuiteRunPlan | None:
+    """Plan a lifecycle fault at a call of a fault-free run; None if it cannot happen there.
+
+    The response to a write of the test is delayed until the fault is over and the operator has had
+    time to react. So the test never sees the fault itself, and judges only its result.
+    """
+    is_possible = {
+        LEFTOVERS: call.dependents is not None,
+        LOST_DEPENDENT: OWNED in call.kind.fields and call.code == 201,
+        SLOW_TERMINATION: call.deletes_dependent,
+        SLOW_COLLECTOR: call.deletes_owner,
+    }
+    is_at_tests_write = point.fault in (LEFTOVERS, SLOW_COLLECTOR)
+    if not is_possible[point.fault] or (call.is_from_tool and not is_at_tests_write):
+        return None
+    cause = call if is_at_tests_write else next(triggers(run.calls, call), None)
+    if cause is None or cause.is_from_pod or call.at_s - cause.at_s >= BEGINS_WITHIN_S:
+        return None
+    hold = Hold(cause.kind, BLOCKED_S, cause.nth, is_of_response=True)
+    return SuiteRunPlan(
+        point, hold, leftovers=call.dependents if point.fault == LEFTOVERS else None
+    )
 
 
 def _can_have_fault(call: Call) -> bool:

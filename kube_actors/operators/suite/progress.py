@@ -6,12 +6,13 @@ The file is a cache: it only orders runs, and is ignored if it cannot be read.
 import hashlib
 import json
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
 from kube_actors.campaign.redaction import current_redactor
+from kube_actors.operators.suite.kinds import Kind
 from kube_actors.operators.suite.points import Candidate, Promise
 from kube_actors.operators.suite.record import ERROR, Point, parse_point
 from kube_actors.operators.suite.schedule import Profile
@@ -19,6 +20,7 @@ from kube_actors.serialization import make_private_directory, read_bytes, write_
 
 _SOURCES: Final = (".go", ".py", ".sh", ".rs", ".java", ".js", ".ts", ".yaml", ".yml", ".mod")
 _FILES_MAX: Final = 16
+Suspect = tuple[str, Point | None]
 
 
 def _digest(value: object) -> str:
@@ -43,31 +45,41 @@ class Progress:
 
     Attributes:
         profiles: What earlier commands have tried, unless a source file has changed since.
-        suspects: The tests and points of earlier findings, which are tried first.
+        senders: As in ``Schedule``. They outlast changes of the source.
+        suspects: The tests and points of earlier findings, which are tried first. A finding without
+            a point needs no fault.
     """
 
     def __init__(self, cache: Path | None, settings: object) -> None:
         self._path = cache and cache / f"suite-{_digest((os.getcwd(), settings))}.json"
         self._sources = _digest(list(_source_stamps())) if cache else ""
         self.profiles: dict[str, Profile] = {}
-        self.suspects: list[tuple[str, Point]] = []
+        self.senders: dict[Kind, bool | None] = {}
+        self.suspects: list[Suspect] = []
         if not self._path:
             return
         with suppress(OSError, ValueError, KeyError, TypeError, AttributeError):
             saved = json.loads(read_bytes(self._path))
-            self.suspects = [(str(name), parse_point(text)) for name, text in saved["suspects"]]
+            self.suspects = [
+                (str(name), parse_point(text) if text else None) for name, text in saved["suspects"]
+            ]
+            self.senders = {
+                parse_point(text).kind: is_operators and bool(is_operators)
+                for text, is_operators in saved["senders"].items()
+            }
             if saved["sources"] == self._sources:
                 self.profiles = {name: _profile(each) for name, each in saved["tests"].items()}
 
-    def save(self, profiles: Mapping[str, Profile], suspects: Sequence[tuple[str, Point]]) -> None:
+    def save(self) -> None:
         """Write the progress, and remove that of the oldest searches. Errors are ignored."""
         if not self._path:
             return
         redact = current_redactor().text  # The name of a test may be the user's command.
         saved = {
             "sources": self._sources,
-            "suspects": [(redact(name), str(point)) for name, point in suspects],
-            "tests": {redact(name): _data(profile) for name, profile in profiles.items()},
+            "suspects": [(redact(name), str(point or "")) for name, point in self.suspects],
+            "senders": {str(Point(ERROR, kind, 1)): value for kind, value in self.senders.items()},
+            "tests": {redact(name): _data(profile) for name, profile in self.profiles.items()},
         }
         with suppress(OSError):
             make_private_directory(self._path.parent)
@@ -86,8 +98,8 @@ def _data(profile: Profile) -> list[object]:
 def _profile(data: Any) -> Profile:
     cost_s, has_kubeconfig, rated, tried, own = data
     candidates = [
-        Candidate(parse_point(text), Promise(promise), bool(is_repaired))
-        for text, promise, is_repaired in rated
+        Candidate(parse_point(text), Promise(promise), bool(is_repaired), str(variant))
+        for text, promise, is_repaired, variant in rated
     ]
     own_calls = {(point.kind, point.nth) for point in map(parse_point, own)}
     return Profile(float(cost_s), has_kubeconfig, candidates, {*map(parse_point, tried)}, own_calls)

@@ -3,11 +3,11 @@
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
-from attrs import frozen
+from attrs import field, frozen
 
 from kube_actors.campaign import suggestion
 from kube_actors.campaign.suite import Outcome
-from kube_actors.operators.suite.kinds import EVENT, Kind
+from kube_actors.operators.suite.kinds import EVENT, WRITES, Kind
 
 ERROR: Final = "api-status:500"
 CONFLICT: Final = "conflict"
@@ -16,14 +16,24 @@ THROTTLED: Final = "api-status:429"
 CRASHES: Final = ("crash-after", "crash-before")
 STALE_WATCH: Final = "api-hold-event"
 WATCH_FAULTS: Final = (STALE_WATCH, "api-expire-watch", "api-cut-watch")
-FAULTS: Final = (ERROR, CONFLICT, LOST_RESPONSE, *CRASHES, THROTTLED, *WATCH_FAULTS)
-"""The faults of ``operators.FAULTS`` that apply to a suite, in the order of the search."""
+LEFTOVERS: Final = "leftover-dependents"
+LOST_DEPENDENT: Final = "lost-dependent"
+SLOW_TERMINATION: Final = "slow-termination"
+SLOW_COLLECTOR: Final = "slow-collector"
+LIFECYCLE_FAULTS: Final = (LEFTOVERS, LOST_DEPENDENT, SLOW_TERMINATION, SLOW_COLLECTOR)
+REQUEST_FAULTS: Final = (ERROR, CONFLICT, LOST_RESPONSE, *CRASHES, THROTTLED)
+FAULTS: Final = (*REQUEST_FAULTS, *WATCH_FAULTS, *LIFECYCLE_FAULTS)
+"""The faults that an operator must survive, in the order of the search."""
+DELAYS_S: Final = {"delay:300ms": 0.3, "delay:1100ms": 1.1}
+"""The delays that a test must survive. They outlast the common poll intervals, 0.25 s and 1 s."""
 ERROR_LASTS_S: Final = 0.5
 """How long a write goes on failing. Else any event's reconcile would hide a dropped error."""
 PATIENCE_S: Final = 330.0
 """The time that an operator gets to retry: more than a back-off or a requeue of five minutes."""
 WATCH_LAG_S: Final = 1.0
 """How long a stale watch lags. Few tests give the operator less time than that."""
+BEGINS_WITHIN_S, LASTS_S, BLOCKED_S = 5.0, 3.0, 25.0
+"""A lifecycle fault begins this soon after a write of the test, lasts, and blocks the test."""
 
 
 class Point(NamedTuple):
@@ -53,7 +63,8 @@ def parse_point(text: str) -> Point:
     Raises ValueError.
     """
     fault, *settings = (part.strip() for part in text.split(","))
-    check_fault(fault)
+    if fault not in DELAYS_S:
+        check_fault(fault)
     values = {"fields": "", "nth": "1"}
     for name, _, value in (setting.partition("=") for setting in settings):
         if name not in ("verb", "resource", "fields", "nth") or not value:
@@ -64,9 +75,10 @@ def parse_point(text: str) -> Point:
         raise ValueError(f"{text!r} needs {missing[0]}=…")
     if not (values["nth"].isdecimal() and int(values["nth"])):
         raise ValueError(f"nth counts from 1 in {text!r}")
-    if (fault in WATCH_FAULTS) != (values["verb"] == EVENT):
+    is_event = values["verb"] == EVENT
+    if fault not in DELAYS_S and (fault in WATCH_FAULTS) != is_event:
         raise ValueError(f"verb={EVENT} goes with the faults {', '.join(WATCH_FAULTS)}: {text!r}")
-    if fault in WATCH_FAULTS and values["fields"] not in ("ADDED", "MODIFIED", "DELETED"):
+    if is_event and values["fields"] not in ("ADDED", "MODIFIED", "DELETED"):
         raise ValueError(f"{text!r} needs fields=ADDED, fields=MODIFIED or fields=DELETED")
     fields = tuple(sorted(filter(None, values["fields"].split("+"))))
     return Point(fault, Kind(values["verb"], values["resource"], fields), int(values["nth"]))
@@ -94,12 +106,50 @@ class Hold:
     min_s: float = 0.0
 
 
+class Lag(NamedTuple):
+    """Delays all watch events, or all writes, of one resource; of every resource if that is ""."""
+
+    of_events: bool
+    resource: str
+    seconds: float
+
+    @property
+    def fault(self) -> str:
+        """The fault that delays a single call for as long."""
+        return next(name for name, seconds in DELAYS_S.items() if seconds == self.seconds)
+
+    def delays(self, kind: Kind) -> bool:
+        """Check whether the calls of a kind are delayed."""
+        has_verb = kind.verb == EVENT if self.of_events else kind.verb in WRITES
+        return has_verb and self.resource in ("", kind.resource)
+
+
+@frozen
+class Dependents:
+    """The objects that one owner had when it was deleted, or when its test ended.
+
+    Attributes:
+        owner: The owner's ``NAMESPACE/NAME``.
+        objects: Each one's key in the store, and its JSON.
+        taken_at: The Unix time of this state.
+    """
+
+    owner: str
+    objects: tuple[tuple[str, str], ...] = field(repr=False)
+    taken_at: float = 0.0
+
+
 @frozen
 class SuiteRunPlan:
-    """One run of a test: at most one fault, and at most one delayed request."""
+    """One run of a test: at most one fault, and at most one delayed request; or else a ``lag``.
+
+    ``leftovers`` are what the fault ``LEFTOVERS`` plants.
+    """
 
     point: Point | None = None
     hold: Hold | None = None
+    lag: Lag | None = None
+    leftovers: Dependents | None = None
 
 
 @frozen
@@ -115,6 +165,11 @@ class Call:
         has_version: The write names the version that it replaces, and so can meet a conflict.
         generates_name: The server names the new object, so a repeated request makes a duplicate.
         values: The numbers, booleans and enums that the write sets, by their path.
+        group: The API group of the resource.
+        blocked_owners: The group and resource of each owner whose deletion the new object blocks.
+        dependents: What the object that this call creates came to own, in a fault-free run.
+        deletes_dependent: The call deletes an object that has an owner.
+        deletes_owner: The call deletes an object whose dependents a garbage collector will take.
     """
 
     at_s: float
@@ -127,6 +182,11 @@ class Call:
     has_version: bool = False
     generates_name: bool = False
     values: tuple[tuple[str, str], ...] = ()
+    group: str = ""
+    blocked_owners: tuple[tuple[str, str], ...] = ()
+    dependents: Dependents | None = None
+    deletes_dependent: bool = False
+    deletes_owner: bool = False
 
     @property
     def is_applied(self) -> bool:

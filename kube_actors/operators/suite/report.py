@@ -3,7 +3,9 @@
 Nothing here is escaped yet: names and assertions are the user's own text.
 """
 
+import json
 import os
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 from typing import Final
@@ -17,8 +19,22 @@ from kube_actors.operators.plan import FAULTS
 from kube_actors.operators.record.incidents import HOT_LOOP_WINDOW_S
 from kube_actors.operators.record.record import NOISE
 from kube_actors.operators.suite import judge
+from kube_actors.operators.suite.flakes import FLAKY
 from kube_actors.operators.suite.kinds import EVENT
-from kube_actors.operators.suite.record import ERROR, ERROR_LASTS_S, Call, Run
+from kube_actors.operators.suite.record import (
+    DELAYS_S,
+    ERROR,
+    ERROR_LASTS_S,
+    LASTS_S,
+    LEFTOVERS,
+    LOST_DEPENDENT,
+    REQUEST_FAULTS,
+    SLOW_COLLECTOR,
+    SLOW_TERMINATION,
+    Call,
+    Point,
+    Run,
+)
 from kube_actors.operators.suite.tally import Found, LeftOut, Tally
 
 Commands = Callable[..., str]
@@ -26,6 +42,26 @@ Commands = Callable[..., str]
 
 _MESSAGE_LINES: Final = 6
 _LISTED_MAX: Final = 5
+_LEFT_OUT_MAX: Final = 20
+_LIFECYCLE: Final = {
+    LEFTOVERS: (
+        "at `{request}`, an earlier owner of that name has left {leftovers}, for {lasts}",
+        "when an object is deleted and created again before the garbage collector has run",
+    ),
+    LOST_DEPENDENT: (
+        "the object is deleted just after `{request}`",
+        "when a pod is evicted, or somebody deletes the object",
+    ),
+    SLOW_TERMINATION: (
+        "the object stays Terminating for {lasts} after `{request}`",
+        "during a grace period, or while another controller's finalizer holds the object",
+    ),
+    SLOW_COLLECTOR: (
+        "after `{request}`, the dependents stay for {lasts}, and then go from the newest",
+        "when the garbage collector is busy; it promises no order",
+    ),
+}
+"""What each lifecycle fault does, and how a real cluster gets into that state."""
 _ROWS_BEFORE, _ROWS_AFTER, _OUTPUT_LINES = 25, 40, 300
 
 
@@ -69,22 +105,58 @@ def describe(found: Found) -> str:
         stuck = next(each for each in run.terminating if each.resource == subject)
         finalizers = ", ".join(stuck.finalizers)
         return f"{subject} {stuck.name} is stuck on {finalizers}, after the test `{found.test}`"
+    if invariant == "permissions":
+        return f"the operator's role does not allow `{subject}`, in the test `{found.test}`"
+    if invariant == FLAKY and run.hit:
+        return f"the test `{found.test}` races with `{_request(run.hit)}`"
     return f"the test `{found.test}` fails"
+
+
+def _fault_lines(point: Point, hit: Call, run: Run) -> Iterator[str]:
+    changes = f", which changes {_changes(hit)}" if _changes(hit) and hit.kind.verb != EVENT else ""
+    if point.fault in _LIFECYCLE:
+        effect, cause = _LIFECYCLE[point.fault]
+        keys = (
+            [key.split("/") for key, _ in run.plan.leftovers.objects] if run.plan.leftovers else []
+        )
+        leftovers = ", ".join(
+            f"{count} {name}" for name, count in Counter(k[3] for k in keys).items()
+        )
+        words = {"request": _request(hit), "lasts": f"{LASTS_S:g} s", "leftovers": leftovers}
+        yield f"{point.fault}: {effect.format(**words)}"
+        yield f"a real cluster does this {cause}"
+    elif point.fault in DELAYS_S:
+        what = "watch event" if hit.kind.verb == EVENT else "write"
+        yield f"the {what} `{_request(hit)}`{changes} comes {DELAYS_S[point.fault]:g} s late"
+    else:
+        effect = FAULTS[point.fault].effect.rsplit(maxsplit=2)[0]
+        lasts = point.fault == ERROR and hit.kind.is_change
+        duration = f", for up to {ERROR_LASTS_S} s" if lasts else ""
+        yield f"{point.fault}: {effect} `{_request(hit)}`{changes}{duration}"
+
+
+def _permission_lines(permission: str, call: Call) -> Iterator[str]:
+    verb, _, qualified = permission.partition(" ")
+    resource, _, group = qualified.partition(".")
+    yield f"the operator sent `{_request(call)}`, which the test does not wait for"
+    if resource.endswith("/finalizers"):
+        yield "blockOwnerDeletion needs this where OwnerReferencesPermissionEnforcement is on"
+    rule = {"apiGroups": [group], "resources": [resource], "verbs": [verb]}
+    yield f"add to the role in config/rbac: {json.dumps(rule)}"
 
 
 def _evidence(found: Found) -> Iterator[str]:
     bug, run = found.bug, found.bug.run
+    if bug.symptom.invariant == "permissions" and run.hit:
+        yield from _permission_lines(bug.symptom.subject, run.hit)
+        return
     if found.point and run.hit:
-        effect = FAULTS[found.point.fault].effect.rsplit(maxsplit=2)[0]
-        changes = f", which changes {_changes(run.hit)}" if _changes(run.hit) else ""
-        lasts = found.point.fault == ERROR and run.hit.kind.is_change
-        duration = f", for up to {ERROR_LASTS_S} s" if lasts else ""
-        yield f"{found.point.fault}: {effect} `{_request(run.hit)}`{changes}{duration}"
+        yield from _fault_lines(found.point, run.hit, run)
     if run.outcome.failure:
         yield from _assertion(run.outcome.failure)
     yield from bug.differences[:_LISTED_MAX]
     if bug.given_s:
-        if run.hit and run.hit.kind.verb != EVENT and not judge.retry_of(run):
+        if found.point and found.point.fault in REQUEST_FAULTS and not judge.retry_of(run):
             yield "the request was not repeated before the test ended"
         yield f"the same happens if the operator gets {bug.given_s:.0f} s to recover"
     elif bug.is_undecided and run.hit:
@@ -92,6 +164,8 @@ def _evidence(found: Found) -> Iterator[str]:
         yield f"the run failed {waited_s:.1f} s after the fault, and could not be made to last"
     same, runs = bug.recurrence
     with_fault = " with the fault, and in none without" if run.hit else ", without any fault"
+    if bug.symptom.invariant == FLAKY:
+        with_fault = " with the delay"
     yield f"seen in {same} of {runs} runs{with_fault}"
 
 
@@ -147,11 +221,16 @@ def _left_out(name: str, left_out: LeftOut) -> str:
 def terminal_lines(tally: Tally, commands: Commands) -> Iterator[str]:
     """Yield the lines that come before the verdict."""
     left_out = [f"left out: {_left_out(*each)}" for each in tally.left_out.items()]
-    yield from left_out
+    yield from left_out[:_LEFT_OUT_MAX]
+    if more := left_out[_LEFT_OUT_MAX:]:
+        yield f"left out: {_count(len(more), 'more test')}, which --report lists"
+    if varying := [name for name, each in tally.left_out.items() if each.has_passed]:
+        yield f"to find out why it varies: {commands('--scenario', varying[0], '--flakes')}"
     if tally.left_out and not tally.passed:
         name, first = next(iter(tally.left_out.items()))
         yield f"the output of `{name}` ends with:"
         yield from (f"  {text}" for text in first.output[-20:])
+        yield from (f"note: {note}" for note in sorted(tally.notes))
     yield from _earlier(tally)
     yield Evidence(injected=tally.faults).lines()[0]
     for label, group in _labelled(tally):
@@ -210,6 +289,7 @@ def _why_inconclusive(tally: Tally) -> str:
 def _not_measured(tally: Tally) -> Iterator[str]:
     if skipped := sum(each.is_skipped for each in tally.left_out.values()):
         yield f"not measured: {_count(skipped, 'test')} that the suite skips"
+    yield from (f"not measured: permissions, since {note}" for note in sorted(tally.role_notes))
     for name in sorted(tally.unrestartable):
         yield f"not measured: crashes in `{name}`, which fails after any restart of the operator"
 
@@ -254,10 +334,11 @@ def _next_command(tally: Tally, commands: Commands) -> NextCommand | None:
         found = tally.findings[0][0]
         # A fix may change the operator's requests, so the fault is tried at all of them.
         fault = ["--fault", found.point.fault] if found.point else []
+        fault = ["--flakes"] if found.bug.symptom.invariant == FLAKY else fault
         return NextCommand(
             "after a fix, repeat finding 1", commands("--scenario", found.test, *fault)
         )
-    if any(share.done < share.total for share in tally.searched[2:]) or (
+    if any(share.done < share.total for share in tally.searched[1:][-1:]) or (
         tally.searched and tally.searched[0].done + len(tally.left_out) < len(tally.tests)
     ):
         return NextCommand("search for longer", commands("--time", "30m"))

@@ -6,31 +6,46 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from fnmatch import fnmatchcase
 from functools import partial
+from itertools import batched
 from pathlib import Path
 from typing import Final
 
-from attrs import Factory, frozen
+from attrs import Factory, evolve, frozen
 
 from kube_actors.campaign import Ending, Exemption, Lost, Share, WorkerPool, suggestion
 from kube_actors.campaign.suite import SKIPPED, Outcome, SuiteError, TestCase, build, list_tests
 from kube_actors.cluster import cluster_directory
-from kube_actors.host import HelperDied
-from kube_actors.operators.suite import judge
-from kube_actors.operators.suite.confirmation import Bug, Unrestartable, Varies
+from kube_actors.host import HelperDied, enter_private_network
+from kube_actors.operators.suite import flakes, judge
+from kube_actors.operators.suite.confirmation import Bug, Conclusion, Unrestartable, Varies
+from kube_actors.operators.suite.learning import Backlog
+from kube_actors.operators.suite.permissions import Denial, Role, read_role
 from kube_actors.operators.suite.points import find_candidates
-from kube_actors.operators.suite.progress import Progress
-from kube_actors.operators.suite.record import ERROR, FAULTS, Point, Run, SuiteRunPlan
+from kube_actors.operators.suite.progress import Progress, Suspect
+from kube_actors.operators.suite.record import DELAYS_S, ERROR, FAULTS, Point, Run, SuiteRunPlan
 from kube_actors.operators.suite.run import Clusters, run_test
-from kube_actors.operators.suite.schedule import Lead, Profile, Schedule
+from kube_actors.operators.suite.schedule import Lead, Profile, Schedule, Shard
 from kube_actors.operators.suite.tally import Found, LeftOut, Tally
-from kube_actors.operators.suite.tasks import FIRST_LIMIT_S, Result, Task, perform
+from kube_actors.operators.suite.tasks import (
+    FIRST_LIMIT_S,
+    Learn,
+    Result,
+    Scan,
+    Task,
+    Trial,
+    perform,
+)
 
-_FIRST_RUNS_SHARE: Final = 1 / 3
+_LEARNING_SHARE: Final = 1 / 2
 """For this share of the time, no fault comes before every test has run without faults."""
+_SCAN_SIZE: Final = 25
+_SET_UP_FAILURES_MAX: Final = 2
 _OVERTIME_S: Final = 120.0
+_ISOLATED: Final = "the tests listen on a fixed port, so each worker got a network of its own"
+_SERIAL: Final = "the tests listen on a fixed port, so they ran one at a time"
 _PORT_IN_USE: Final = re.compile(r"address already in use", re.IGNORECASE)
 
 
@@ -42,6 +57,7 @@ class Settings:
         command: The user's test command, as a line for the shell.
         names: Patterns of the names of the tests to run; all tests by default.
         point: Try only this point, in each of the tests.
+        faults: The faults to inject. With those of ``DELAYS_S``, the search is for flaky tests.
         without: The oracles that are switched off.
         time_s: No task starts later than this after the tests were listed.
         jobs: By default one for each core, or one for a command that is not split into tests.
@@ -59,6 +75,7 @@ class Settings:
     runs_max: int = 1000
     findings_max: int = 5
     jobs: int | None = None
+    shard: Shard = Factory(Shard)
     cache: Path | None = None
 
 
@@ -106,36 +123,62 @@ class Search:
         self._settings, self.tally = settings, tally
         self._chosen, self._tests = tests, _with_containers(tests)
         self._tried_containers: set[str] = set()
-        self._dependent_groups: set[str] = set()
-        """The groups in which some test has needed the tests before it."""
-        self._schedule = Schedule(settings.faults)
+        self._failed_set_ups = Counter[str]()
+        self._schedule = Schedule(settings.faults, settings.shard)
+        self._samples: dict[str, Run] = {}
         self._baselines: dict[str, list[Run]] = {name: [] for name in self._tests}
-        self._examined: set[judge.Symptom] = set()
-        key = settings.command, settings.variables, settings.names, sorted(settings.faults)
-        version = str(settings.clusters.release)
-        self._progress = Progress(None if settings.point else settings.cache, (*key, version))
-        self._suspects = [each for each in self._progress.suspects if each[0] in self._tests]
-        if settings.point:
-            self._suspects = [(name, settings.point) for name in tally.tests]
+        self._examined: set[judge.Symptom | Denial] = set()
+        self._suspected: set[judge.Symptom] = set()
+        """The symptoms of batches for which a test has been chosen to run alone."""
+        self._seeks_flakes = not DELAYS_S.keys().isdisjoint(settings.faults)
+        self._scans: list[Scan] | None = None
+        self._roles = self._read_roles()
+        what = settings.command, settings.variables, str(settings.clusters.release)
+        key = (*what, sorted(settings.without), settings.shard, self._seeks_flakes)
+        self._progress = Progress(None if settings.point else settings.cache, key)
+        self._suspects: list[tuple[str, Point]] = []
         self._resume()
-        self._remembered = set(self._schedule.profiles)
-        is_new = [test for test in tests if not self._has_profile(test)]
-        self._unprofiled = [] if settings.point else _interleaved(is_new)
         is_split = any(test.framework != "command" for test in tests)
         self._jobs = settings.jobs or (len(os.sched_getaffinity(0)) if is_split else 1)
-        self._has_port_conflict = False
+        self._has_port_conflict = self._is_isolated = False
         self._running: list[Task] = []
-        self._began_s, self._profiling_s, self._total_s = time.monotonic(), 0.0, 0.0
+        self._began_s = time.monotonic()
+
+    def _read_roles(self) -> dict[str, Role | None]:
+        """Return the operator's role for each directory of tests."""
+        roles: dict[str, Role | None] = {}
+        if "permissions" not in self._settings.without and not self._seeks_flakes:
+            for directory in {test.directory for test in self._chosen}:
+                try:
+                    roles[directory] = read_role(directory)
+                except (OSError, ValueError) as error:
+                    self.tally.role_notes.add(str(error))
+        return roles
 
     def _resume(self) -> None:
-        for name, profile in self._progress.profiles.items():
-            if name in self._tests:
-                self._schedule.add(name, self._tests[name].group, profile)
-        if not self._schedule.best():  # The last search was complete, so start again.
-            self._schedule = Schedule(self._settings.faults)
-        tried = [point for each in self._schedule.profiles.values() for point in each.tried]
+        """Take over what earlier commands have learned, and set up the first runs."""
+        progress, schedule = self._progress, self._schedule
+        schedule.senders = progress.senders
+        schedule.profiles = {n: each for n, each in progress.profiles.items() if n in self._tests}
+        if not schedule.best():  # The last search was complete, so start again.
+            for profile in schedule.profiles.values():
+                profile.tried.clear()
+        tried = [each.point for _, p, each in schedule.points() if each.point in p.tried]
         self.tally.earlier = len(tried)
         self.tally.missing_faults -= {point.fault for point in tried}
+        is_new = (test for test in self._chosen if not self._has_profile(test))
+        self._backlog = Backlog(() if self._settings.point else is_new)
+        if self._settings.point:
+            self._suspects = [(name, self._settings.point) for name in self.tally.tests]
+        for name, point in filter(self._is_selected, progress.suspects):
+            if point:
+                self._suspects.append((name, point))
+            else:
+                self._backlog.run_alone(self._tests[name])
+
+    def _is_selected(self, suspect: Suspect) -> bool:
+        name, point = suspect
+        return name in self._tests and (not point or point.fault in self._settings.faults)
 
     def _has_profile(self, test: TestCase) -> bool:
         return any(each.name in self._schedule.profiles for each in (test, *test.containers))
@@ -145,27 +188,47 @@ class Search:
         try:
             with cluster_directory(None) as scratch:
                 while self._work(scratch, on_result):
-                    self._jobs, self._has_port_conflict = 1, False
+                    self._avoid_port_conflicts()
         finally:
             for task in self._running:
                 self._put_back(task)
             self._count()
-            found = [(each.test, each.point) for each in self.tally.found if each.point]
-            self._progress.save(self._schedule.profiles, [*found, *self._suspects])
-        if (
-            not (self._unprofiled or self._suspects or self._next_point())
-            or len(self.tally.findings) >= self._settings.findings_max
-        ):
+            self._save()
+        if not self._has_work() or len(self.tally.findings) >= self._settings.findings_max:
             self.tally.ending = Ending.COMPLETE
 
+    def _avoid_port_conflicts(self) -> None:
+        """Give each worker its own network; if the tests do not pass there, run one at a time."""
+        self._has_port_conflict, self._is_isolated = False, not self._is_isolated
+        self.tally.notes -= {_ISOLATED}
+        self.tally.notes.add(_ISOLATED if self._is_isolated else _SERIAL)
+        if not self._is_isolated:
+            self._jobs = 1
+
+    def _save(self) -> None:
+        progress, profiles = self._progress, self._schedule.profiles
+        progress.suspects = [
+            *((each.test, each.point) for each in self.tally.found),
+            *self._suspects,
+            *((test.name, None) for test in self._backlog.alone),
+            *(each for each in progress.suspects if not self._is_selected(each)),
+        ]
+        others = {name: each for name, each in progress.profiles.items() if name not in self._tests}
+        progress.profiles = others | profiles
+        progress.save()
+
+    def _has_work(self) -> bool:
+        has_points = not self._settings.point and self._schedule.best()
+        return bool(self._backlog or self._suspects or has_points or self._planned_scans())
+
     def _work(self, scratch: Path, on_result: Callable[[], object]) -> bool:
-        """Run tasks until none is left; return True if the rest must run one at a time."""
+        """Run tasks until none is left; return True if the rest need other workers."""
         settings = self._settings
         pool: WorkerPool[Task, Result] = WorkerPool(
             partial(perform, clusters=settings.clusters, without=settings.without),
             self._jobs,
             fork=True,
-            prepare=partial(_use_scratch, scratch),
+            prepare=partial(_prepare_worker, scratch, is_isolated=self._is_isolated),
             stopped=lambda: self._elapsed_s() > settings.time_s + self._overtime_s(),
         )
         try:
@@ -194,141 +257,207 @@ class Search:
             return None
         if tally.runs >= settings.runs_max or len(tally.findings) >= settings.findings_max:
             return None
-        if chosen := self._suspects.pop(0) if self._suspects else self._next_point():
-            task = self._trial(*chosen)
-        elif self._unprofiled:
-            task = Task(self._next_unprofiled(), known=frozenset(self._examined))
+        task: Task | None
+        is_learning = self._backlog and self._elapsed_s() < settings.time_s * _LEARNING_SHARE
+        if self._suspects:
+            task = self._trial(*self._suspects.pop(0))
+        elif not (is_learning or settings.point) and (best := self._schedule.best()):
+            task = self._trial(*best)
+        elif self._backlog:
+            tests, senders = self._backlog.take(), dict(self._schedule.senders)
+            task = Learn(tests, senders, set(self._examined), self._roles.get(tests[0].directory))
         else:
-            return None
-        self._running.append(task)
+            task = self._next_scan()
+        self._running += [task] if task else []
         return task
 
-    def _next_unprofiled(self) -> TestCase:
-        """Take the test, or the container, that gets its first run now."""
-        if self._unprofiled[0].name in self._tried_containers:
-            return self._unprofiled.pop(0)
-        index = self._schedule.most_novel([test.group for test in self._unprofiled])
-        test = self._unprofiled[index]
-        is_dependent = test.group in self._dependent_groups
-        if is_dependent and test.container and test.container.name not in self._tried_containers:
-            self._tried_containers.add(test.container.name)
-            return test.container
-        return self._unprofiled.pop(index)
+    def _planned_scans(self) -> list[Scan]:
+        """Return the scans for flaky tests that are still due, once all tests have run."""
+        is_learning = self._backlog or any(isinstance(task, Learn) for task in self._running)
+        if self._scans is None and self._seeks_flakes and not (is_learning or self._settings.point):
+            self._scans = list(self._all_scans())
+        return self._scans or []
 
-    def _next_point(self) -> tuple[str, Point] | None:
-        """Return the point to try now; None if another test's first run is more urgent."""
-        if self._settings.point:
-            return None
-        if not self._unprofiled:
-            return self._schedule.best()
-        if self._elapsed_s() < self._settings.time_s * _FIRST_RUNS_SHARE and not self._remembered:
-            return None
-        return self._schedule.best(only_new=self._profiling_s < self._total_s / 2)
+    def _all_scans(self) -> Iterator[Scan]:
+        profiles = self._schedule.profiles
+        kinds = {name: {each.point.kind for each in profiles[name].candidates} for name in profiles}
+        for lag in filter(self._settings.shard.has, flakes.lags_of(set().union(*kinds.values()))):
+            programs: dict[tuple[str, bool], list[TestCase]] = {}
+            for name, test in self._tests.items():
+                if any(map(lag.delays, kinds.get(name, ()))):
+                    key = test.program, profiles[name].has_kubeconfig
+                    programs.setdefault(key, []).append(test)
+            for (_, has_kubeconfig), tests in programs.items():
+                for some in batched(tests, _SCAN_SIZE, strict=False):
+                    yield Scan(some, lag, has_kubeconfig)
 
-    def _trial(self, name: str, point: Point) -> Task:
+    def _next_scan(self) -> Scan | None:
+        if not (scans := self._planned_scans()):
+            return None
+        return evolve(scans.pop(0), known={each.bug.symptom.subject for each in self.tally.found})
+
+    def _trial(self, name: str, point: Point) -> Trial:
         if profile := self._schedule.profiles.get(name):
             profile.tried.add(point)
-        return Task(
+        return Trial(
             self._tests[name],
             point,
+            self._samples.get(name),
             tuple(self._baselines[name]),
-            baselines_min=1 if name in self._remembered else 2,
             has_kubeconfig=profile.has_kubeconfig if profile else None,
             seeks_operator=not self.tally.has_operator,
         )
 
     def _put_back(self, task: Task) -> None:
-        profile = self._schedule.profiles.get(task.test.name)
-        if not task.point:
-            self._unprofiled.insert(0, task.test)
-        elif profile and not self._settings.point:
+        if isinstance(task, Learn):
+            self._backlog.put_back(list(task.tests))
+        elif isinstance(task, Scan):
+            self._scans = [task, *(self._scans or ())]
+        elif (profile := self._schedule.profiles.get(task.test.name)) and not self._settings.point:
             profile.tried.discard(task.point)
         else:
             self._suspects.insert(0, (task.test.name, task.point))
 
     def _collect(self, task: Task, result: Result | Lost, on_result: Callable[[], object]) -> int:
+        tests = [task.test] if isinstance(task, Trial) else task.tests
         if isinstance(result, Lost):
-            raise HelperDied(f"a run of {task.test.name} was lost: {result.reason}")
+            raise HelperDied(f"a run of {tests[0].name} was lost: {result.reason}")
         self._running = [each for each in self._running if each is not task]
-        tally, name = self.tally, task.test.name
+        tally = self.tally
         tally.runs += result.runs
-        tally.notes |= result.notes
-        self._total_s += result.cost_s
-        self._profiling_s += 0 if task.point else result.cost_s
-        if self._jobs > 1 and _lacks_port(result):
-            tally.notes.add("the tests listen on a fixed port, so they ran one at a time")
+        tally.faulted_runs += result.faulted_runs
+        # A test that fails in a network of its own may need the machine's.
+        varies = any(isinstance(each, Varies) for _, each in result.conclusions)
+        if self._jobs > 1 and (_lacks_port(result) or (self._is_isolated and varies)):
             self._has_port_conflict = True
             self._put_back(task)
-        elif name not in tally.left_out:
-            self._add_baselines(task.test, result.baselines)
-            self._conclude(task, result)
+        elif not (isinstance(task, Trial) and task.test.name in tally.left_out):
+            tally.notes |= result.notes
+            self._baselines[tests[0].name] += result.baselines
+            match task:
+                case Learn():
+                    self._note_learned(task, result)
+                case Trial():
+                    self._note_trial(task, result)
+                case Scan():
+                    self._note_scan(task)
+            for name, conclusion in result.conclusions:
+                self._conclude(name, task.point if isinstance(task, Trial) else None, conclusion)
         self._count()
         on_result()
         return 1
 
-    def _add_baselines(self, test: TestCase, runs: Sequence[Run]) -> None:
-        self._baselines[test.name] += runs
-        if runs:
-            self.tally.passed.add(test.name)
-        if runs and test.name not in self._schedule.profiles:
-            profile = Profile(runs[0].cost_s, runs[0].uses_kubeconfig, find_candidates(runs[0]))
-            self._schedule.add(test.name, test.group, profile)
+    def _note_learned(self, task: Learn, result: Result) -> None:
+        senders = self._schedule.senders
+        senders |= result.senders | senders
+        self._examined.update(result.symptoms)
+        if task.tests[1:]:
+            self._backlog.note_cost(task.tests, result.cost_s)
+        for test in task.tests:
+            if run := result.passed.get(test.name):
+                self._samples[test.name] = run
+                self._add_profile(test, run)
+            is_open = task.tests[1:] and test.name not in self.tally.left_out
+            if is_open and (not run or self._has_new_symptom(run)):
+                self._backlog.run_alone(test)
+
+    def _has_new_symptom(self, run: Run) -> bool:
+        """Check a test's part of a batch for a symptom that no other test will be examined for."""
+        symptoms = set(judge.symptoms_of(run, (), self._settings.without))
+        new = symptoms - self._examined - self._suspected
+        self._suspected |= new
+        return bool(new)
+
+    def _add_profile(self, test: TestCase, run: Run) -> None:
+        self.tally.passed.add(test.name)
+        if test.name not in self._schedule.profiles:
+            profile = Profile(run.cost_s, run.uses_kubeconfig, find_candidates(run))
+            self._schedule.profiles[test.name] = profile
             if test.name in self._tried_containers:
                 self._replace_members(test)
 
     def _replace_members(self, container: TestCase) -> None:
         """Use a container, which has passed, in place of its tests that cannot run alone."""
-        self._dependent_groups.add(container.group)
-        self._unprofiled = [test for test in self._unprofiled if not self._has_profile(test)]
-        for name in list(self.tally.left_out):
-            if container in self._tests[name].containers:
-                del self.tally.left_out[name]
+        members = {name for name, test in self._tests.items() if container in test.containers}
+        self._backlog.discard(members)
+        for name in members:
+            self.tally.left_out.pop(name, None)
+            if not self._baselines[name]:
+                self._schedule.profiles.pop(name, None)
 
     def _leave_out(self, test: TestCase, outcome: Outcome) -> None:
         """Give up a test that has failed without faults, and try its container instead."""
         assert outcome.failure
-        has_passed = self._schedule.profiles.pop(test.name, None) is not None
+        has_passed = bool(self._baselines[test.name])
+        self._schedule.profiles.pop(test.name, None)
         self.tally.passed.discard(test.name)
         if not has_passed and self._has_profile(test):
             return
         if has_passed or test.name not in self._tried_containers:
             output = tuple(outcome.texts[-200:])
-            self.tally.left_out[test.name] = LeftOut(outcome.failure, has_passed, output)
+            varies = has_passed or test.name in self._samples
+            self.tally.left_out[test.name] = LeftOut(outcome.failure, varies, output)
         is_skipped = outcome.failure.message == SKIPPED
-        if not (has_passed or is_skipped or self._settings.point) and test.container:
+        if not is_skipped and self._has_broken_set_up(test, outcome):
+            others = [each.name for each in self._chosen if each.program == test.program]
+            self.tally.left_out |= dict.fromkeys(others, self.tally.left_out[test.name])
+            self._backlog.discard([n for n, t in self._tests.items() if t.program == test.program])
+        elif not (has_passed or is_skipped or self._settings.point) and test.container:
             if test.container.name not in self._tried_containers:
-                self._unprofiled.insert(0, test.container)
+                self._backlog.run_alone(test.container)
             self._tried_containers.add(test.container.name)
 
-    def _conclude(self, task: Task, result: Result) -> None:
-        tally, name, conclusion = self.tally, task.test.name, result.conclusion
-        if isinstance(conclusion, Varies):
-            self._leave_out(task.test, conclusion.run.outcome)
+    def _has_broken_set_up(self, test: TestCase, outcome: Outcome) -> bool:
+        """Check whether a program keeps failing before it begins a test, so that none can pass."""
+        has_pass = any(
+            self._tests[name].program == test.program for name in self._schedule.profiles
+        )
+        if has_pass or outcome.results or test.name not in self.tally.left_out:
+            return False
+        self._failed_set_ups[test.program] += 1
+        return self._failed_set_ups[test.program] >= _SET_UP_FAILURES_MAX
+
+    def _note_trial(self, task: Trial, result: Result) -> None:
+        tally, name, point, run = self.tally, task.test.name, task.point, result.faulted
+        conclusions = [conclusion for _, conclusion in result.conclusions]
+        if result.baselines:
+            self._add_profile(task.test, result.baselines[0])
+        if not run or any(isinstance(each, Varies | Unrestartable) for each in conclusions):
             return
-        if isinstance(conclusion, Unrestartable):
-            tally.unrestartable.add(name)
-        elif task.point and result.faulted and result.faulted.hit:
-            tally.injected.setdefault(name, Counter())[task.point.fault] += 1
+        if run.hit:
+            tally.injected.setdefault(name, Counter())[point.fault] += 1
             tally.has_operator |= bool(result.is_operators)
-            if conclusion != judge.OWN_REQUEST and result.is_operators is not False:
-                tally.missing_faults.discard(task.point.fault)
-            if result.is_operators is False:
-                self._schedule.profiles[name].own.add((task.point.kind, task.point.nth))
-        elif not task.point:
-            self._examined.update(result.symptoms)
-        if task.point and result.faulted:
-            self._schedule.leads.pop(task.point[:2], None)
-            if not conclusion and (lead := _lead_of(result.faulted, self._baselines[name])):
-                self._schedule.leads[task.point[:2]] = lead
-        if isinstance(conclusion, Exemption):
-            tally.exempted.append(judge.exempted(conclusion, name, task.point))
-        elif isinstance(conclusion, Bug):
-            found = Found(name, conclusion)
-            certain = {each.id for each in tally.found if not each.bug.is_undecided}
-            if found.id not in certain:
-                tally.found = [*(each for each in tally.found if each.id != found.id), found]
-            if task.point and not conclusion.is_undecided:
-                self._schedule.settled.add((task.point.fault, task.point.kind))
+            if judge.OWN_REQUEST not in conclusions and result.is_operators is not False:
+                tally.missing_faults.discard(point.fault)
+            if result.is_operators is False and (profile := self._schedule.profiles.get(name)):
+                profile.own.add((point.kind, point.nth))
+        self._schedule.leads.pop(point[:2], None)
+        usual = self._baselines[name] or list(filter(None, [task.sample]))
+        if not conclusions and run.hit and (lead := _lead_of(run, usual)):
+            self._schedule.leads[point[:2]] = lead
+
+    def _note_scan(self, task: Scan) -> None:
+        self.tally.has_operator = True
+        for test in task.tests:
+            self.tally.injected.setdefault(test.name, Counter())[task.lag.fault] += 1
+
+    def _conclude(self, name: str, point: Point | None, conclusion: Conclusion) -> None:
+        tally = self.tally
+        match conclusion:
+            case Varies():
+                self._leave_out(self._tests[name], conclusion.run.outcome)
+            case Unrestartable():
+                tally.unrestartable.add(name)
+            case Exemption():
+                tally.exempted.append(judge.exempted(conclusion, name, point))
+            case Bug():
+                found = Found(name, conclusion)
+                certain = {each.id for each in tally.found if not each.bug.is_undecided}
+                if found.id not in certain:
+                    tally.found = [*(each for each in tally.found if each.id != found.id), found]
+                tally.has_operator |= conclusion.symptom.invariant == "permissions"
+                if point and not conclusion.is_undecided:
+                    self._schedule.settled.add((point.fault, point.kind))
 
     def _count(self) -> None:
         tally, points = self.tally, list(self._schedule.points())
@@ -339,26 +468,14 @@ class Search:
         tally.searched = [
             Share(sum(map(self._has_profile, self._chosen)), len(self._chosen), "tests")
         ]
-        if not self._settings.point:
+        if self._scans is not None:
+            total = sum(1 for _ in self._all_scans())
+            tally.searched.append(Share(total - len(self._scans), total, "batches with delays"))
+        elif not (self._settings.point or self._seeks_flakes):
             tally.searched += [
                 Share(len({point.kind for point in tried}), len(kinds), "kinds of requests"),
                 Share(len(tried), len(points), "injection points"),
             ]
-
-
-def _interleaved(tests: Sequence[TestCase]) -> list[TestCase]:
-    """Return tests in an order that takes turns among their groups, and is spread over each."""
-    groups: dict[str, list[TestCase]] = {}
-    for test in tests:
-        groups.setdefault(test.group, []).append(test)
-    turns = {
-        test.name: (turn, not test.uses_envtest)
-        for members in groups.values()
-        for turn, (_, test) in enumerate(
-            sorted(enumerate(members), key=lambda pair: f"{pair[0]:020b}"[::-1])
-        )
-    }
-    return sorted(tests, key=lambda test: turns[test.name][::-1])
 
 
 def _lead_of(run: Run, baselines: Sequence[Run]) -> Lead | None:
@@ -372,11 +489,12 @@ def _lead_of(run: Run, baselines: Sequence[Run]) -> Lead | None:
 
 def _lacks_port(result: Result) -> bool:
     """Check whether a task has failed because another run holds a port that the test needs."""
-    runs = [result.faulted, getattr(result.conclusion, "run", None)]
-    outputs = (run.outcome.texts for run in runs if run and run.outcome.failure)
-    return any(_PORT_IN_USE.search(text) for texts in outputs for text in texts)
+    return any(_PORT_IN_USE.search(text) for run in result.failed for text in run.outcome.texts)
 
 
-def _use_scratch(directory: Path) -> None:
+def _prepare_worker(scratch: Path, *, is_isolated: bool) -> None:
     """Put a worker's temporary files, and those of its tests, where the search will remove them."""
-    tempfile.tempdir = os.environ["TMPDIR"] = str(directory)
+    tempfile.tempdir = os.environ["TMPDIR"] = str(scratch)
+    if is_isolated:
+        with suppress(OSError):  # The next conflict then makes the tests run one at a time.
+            enter_private_network()

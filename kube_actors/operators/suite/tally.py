@@ -9,6 +9,7 @@ from attrs import Factory, define, frozen
 from kube_actors.campaign import Ending, Exempted, Share
 from kube_actors.campaign.suite import SKIPPED, Failure
 from kube_actors.operators.suite.confirmation import Bug
+from kube_actors.operators.suite.flakes import FLAKY
 from kube_actors.operators.suite.record import Point
 
 
@@ -28,10 +29,13 @@ class Found:
     def id(self) -> str:
         """The identifier for a file of accepted findings. Users store it, so it must not change.
 
-        It depends on the fault and the kind of request, and not on the test.
+        It depends on the fault and the kind of request, and not on the test. Only a flaky test is
+        known by its name.
         """
         invariant, subject = self.bug.symptom
-        if self.point:
+        if invariant == FLAKY:
+            subject = self.test
+        elif self.point:
             verb, resource, fields = self.point.kind
             subject = " ".join((self.point.fault, verb, resource, *fields))
         return f"{invariant}-{hashlib.sha256(subject.encode()).hexdigest()[:8]}"
@@ -63,6 +67,8 @@ class Tally:
         silent: Those of them that made no request at which a fault can be injected.
         has_operator: Some fault has been shown to hit a request of the operator.
         unrestartable: The tests that fail after any restart of the operator.
+        faulted_runs: The runs in which a fault was injected, the repeats of a failure included.
+        role_notes: Why the operator's permissions could not be checked.
         earlier: The number of points that earlier commands have tried.
     """
 
@@ -78,6 +84,8 @@ class Tally:
     has_operator: bool = False
     unrestartable: set[str] = Factory(set)
     runs: int = 0
+    faulted_runs: int = 0
+    role_notes: set[str] = Factory(set)
     earlier: int = 0
     searched: list[Share] = Factory(list)
     notes: set[str] = Factory(set)
@@ -114,6 +122,7 @@ class Tally:
 def _grouped(found: list[Found]) -> list[list[Found]]:
     groups: dict[object, list[Found]] = {}
     for each in found:
-        cause = each.point.kind[:2] if each.point else each.bug.symptom.subject
-        groups.setdefault((each.bug.symptom.invariant, cause), []).append(each)
+        invariant, subject = each.bug.symptom
+        cause = each.point.kind[:2] if each.point and invariant != FLAKY else subject
+        groups.setdefault((invariant, cause), []).append(each)
     return list(groups.values())

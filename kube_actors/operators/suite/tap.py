@@ -1,5 +1,6 @@
 """Records the API calls of one run of a test, and injects the run's fault and its delay."""
 
+import re
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -16,27 +17,36 @@ from attrs import evolve, frozen
 from kube_actors.actor import ActorError
 from kube_actors.api import Object, StatusError
 from kube_actors.apiserver import Request, decode_body
-from kube_actors.apiserver.cache import Change, ResourceCache
+from kube_actors.apiserver.cache import Change, Entry, ResourceCache
 from kube_actors.apiserver.faults import INJECTED, Intercepted
 from kube_actors.campaign.redaction import Redactor
 from kube_actors.campaign.suite import Outcome, TestProcess
 from kube_actors.cluster import Cluster
 from kube_actors.faults import EVENTS, ContainerExit, FaultRule, Traced
 from kube_actors.host import is_skipping
-from kube_actors.operators.suite import kinds
+from kube_actors.operators.suite import kinds, lifecycle
 from kube_actors.operators.suite.kinds import EVENT, Kind
+from kube_actors.operators.suite.owners import OwnerLog, stored
 from kube_actors.operators.suite.processes import Crash, lineage_of_client, paused
 from kube_actors.operators.suite.record import (
+    BEGINS_WITHIN_S,
     CONFLICT,
     CRASHES,
+    DELAYS_S,
     ERROR,
     ERROR_LASTS_S,
+    LEFTOVERS,
+    LIFECYCLE_FAULTS,
+    LOST_DEPENDENT,
     LOST_RESPONSE,
+    SLOW_COLLECTOR,
+    SLOW_TERMINATION,
     STALE_WATCH,
     THROTTLED,
     WATCH_LAG_S,
     Call,
     Hold,
+    Lag,
     Run,
     SuiteRunPlan,
     Terminating,
@@ -52,14 +62,17 @@ _RULES: Final = {
     STALE_WATCH: FaultRule("hold-event", delay_s=WATCH_LAG_S),
     "api-expire-watch": FaultRule("expire-watch"),
     "api-cut-watch": FaultRule("cut-watch"),
+    **{name: FaultRule("hold-event", delay_s=seconds) for name, seconds in DELAYS_S.items()},
 }
-_TOOLS: Final = ("kubectl", "helm")
+_TOOL: Final = re.compile(r"(kubectl|helm)([-_]?v?[0-9.]+)?(\.exe)?")
+"""The name of kubectl or Helm in a user agent. Their binaries often have a version in the name."""
 _POD_NAME: Final = "authentication.kubernetes.io/pod-name"
 _BUILT_IN_FINALIZERS: Final = (
     "foregroundDeletion",
     "orphan",
     "kubernetes.io/",
     "batch.kubernetes.",
+    lifecycle.FINALIZER,
 )
 _REPEATS_MAX: Final = 7
 """Each failed write doubles a controller's back-off, which must stay at about a second."""
@@ -99,6 +112,8 @@ class Tap:
         self._lineages: dict[int, tuple[int, ...]] = {}
         """For each client's TCP port, the PIDs from the test's root process down to the client."""
         self._objects: dict[str, ResourceCache] = {}
+        self._owners = OwnerLog(self._objects)
+        self._is_lag_spent = False
         self._secrets: list[Object] = []
         self._followed: list[ResourceCache] = []
         self.used: list[Cluster] = []
@@ -114,9 +129,28 @@ class Tap:
             _, resource, types = point.kind
             where: dict[str, Any] = {"resources": (resource,), "events": types}
             rules.add(evolve(_RULES[point.fault], after=point.nth - 1, times=1, **where))
+        if (lag := self._plan.lag) and lag.of_events:
+            rules.add(_lag_rule(lag))
+            rules.listeners.append(partial(self._renew_lag, cluster, lag))
+
+    def _renew_lag(self, cluster: Cluster, lag: Lag, line: Traced) -> None:
+        """Hold the next new event once a held one is sent, so that the delays do not add up."""
+        if line.fault:
+            self._is_lag_spent = True
+        elif self._is_lag_spent and line.event and line.resource == lag.resource:
+            self._is_lag_spent = False
+            newest = max(
+                line.version, *(entry.revision for entry in self._entries(lag.resource)), 0
+            )
+            cluster.app.faults.add(evolve(_lag_rule(lag), begin_revision=newest + 1))
+
+    def _entries(self, resource: str) -> Iterator[Entry]:
+        return self._objects[resource].entries() if resource in self._objects else iter(())
 
     def record(self, outcome: Outcome) -> Run:
         """Return the record of the run, which has ended with ``outcome``."""
+        for index, dependents in self._owners.finish().items():
+            self._calls[index] = evolve(self._calls[index], dependents=dependents)
         lineages = set(filter(None, self._lineages.values()))
         parents = {pid for lineage in lineages for pid in lineage[:-1]}
         separate = {call.client for call in self._calls if call.is_from_pod}
@@ -161,7 +195,7 @@ class Tap:
     def _on_watch_event(self, line: Traced) -> None:
         if line.fault and self._plan.point and self._hit is None:
             self._hit = self._add(self._plan.point.kind, line.namespace, line.name)
-        elif line.event in EVENTS and len(self._calls) < _CALLS_MAX:
+        elif line.event in EVENTS and not line.fault and len(self._calls) < _CALLS_MAX:
             self._add(Kind(EVENT, line.resource, (line.event,)), line.namespace, line.name)
 
     async def _intercept(self, cluster: Cluster, intercepted: Intercepted) -> FaultRule | None:
@@ -176,14 +210,21 @@ class Tap:
         self._has_stored_error |= INJECTED.encode() in request.body
         fields, details = _effect(intercepted)
         client = self._client(intercepted)
-        is_tool = subject.user_agent.lower().startswith(_TOOLS) and not client.startswith("pod/")
+        is_from_tool = is_tool(subject.user_agent) and not client.startswith("pod/")
         kind = Kind(subject.verb, subject.resource, fields)
-        details |= {"client": client, "is_from_tool": is_tool}
+        details |= {"client": client, "is_from_tool": is_from_tool, "group": subject.group}
+        details |= await self._ownership(cluster, intercepted, kind)
         index = self._add(kind, subject.namespace, subject.name, **details)
+        if self._plan == SuiteRunPlan():
+            self._owners.before(index, intercepted, kind)
         self._unanswered[id(request)] = index
         call, point, hold = self._calls[index], self._plan.point, self._plan.hold
         if point and (point.kind, point.nth) == (kind, call.nth):
-            return await self._inject(cluster, intercepted, point.fault, index)
+            if point.fault not in LIFECYCLE_FAULTS:
+                return await self._inject(cluster, intercepted, point.fault, index)
+            await self._disturb_lifecycle(cluster, intercepted, point.fault, index)
+        if (lag := self._plan.lag) and lag.delays(kind):
+            await anyio.sleep(lag.seconds)
         if self._repeats_failed_write(call) and self._repeats < _REPEATS_MAX:
             self._repeats += 1
             return _RULES[ERROR]
@@ -195,6 +236,41 @@ class Tap:
             with self._sender_paused(call):
                 await anyio.sleep(hold.seconds)
         return None
+
+    async def _ownership(
+        self, cluster: Cluster, intercepted: Intercepted, kind: Kind
+    ) -> dict[str, Any]:
+        """Return the attributes of a ``Call`` that concern owners and their dependents."""
+        if kinds.OWNED in kind.fields:
+            return {"blocked_owners": await _blocked_owners(cluster, _body(intercepted.request))}
+        if kind.verb != "delete" or not (entry := stored(intercepted)):
+            return {}
+        is_collected = lifecycle.has_collector(cluster) and self._owners.dependents_of(entry)
+        return {
+            "deletes_dependent": bool(entry.decode()["metadata"].get("ownerReferences")),
+            "deletes_owner": bool(is_collected),
+        }
+
+    async def _disturb_lifecycle(
+        self, cluster: Cluster, intercepted: Intercepted, fault: str, index: int
+    ) -> None:
+        """Inject a lifecycle fault, but only while the test is blocked and so cannot see it."""
+        call, hold, entry = self._calls[index], self._plan.hold, stored(intercepted)
+        began_s = call.at_s if self._held is None else self._calls[self._held].at_s
+        is_blocked = self._held is not None or self._is_due(call)
+        if not (hold and is_blocked and call.at_s - began_s < BEGINS_WITHIN_S):
+            return
+        if fault == LEFTOVERS and self._plan.leftovers:
+            has_begun = await lifecycle.plant(cluster, self._tasks, self._plan.leftovers, call.name)
+        elif fault == SLOW_TERMINATION and entry:
+            has_begun = await lifecycle.prolong_termination(cluster, self._tasks, entry)
+        elif fault == SLOW_COLLECTOR and entry and call.deletes_owner:
+            dependents = self._owners.dependents_of(entry)
+            self._tasks.start_soon(lifecycle.collect_slowly, cluster, entry, dependents)
+            has_begun = True
+        else:
+            has_begun = fault == LOST_DEPENDENT  # ``_on_response`` deletes the new object.
+        self._hit = index if has_begun else None
 
     async def _supervise_delay(self, hold: Hold) -> None:
         """Note whether the operator still runs, and end a delay that takes too much real time."""
@@ -251,6 +327,9 @@ class Tap:
         if fault == CONFLICT and not await _touch(cluster, intercepted):
             return None
         self._hit = index
+        if fault in DELAYS_S:
+            await anyio.sleep(DELAYS_S[fault])
+            return None
         if fault == "crash-before":
             self._crash(cluster, client)
         return _RULES.get(fault)
@@ -260,8 +339,14 @@ class Tap:
             return
         name = "/".join(filter(None, (line.namespace, line.name)))
         self._calls[index] = evolve(self._calls[index], code=line.code, name=name)
-        if index == self._hit and self._plan.point and self._plan.point.fault == "crash-after":
+        fault = self._plan.point.fault if self._plan.point and index == self._hit else ""
+        if fault == "crash-after":
             self._crash(cluster, self._calls[index].client)
+        elif fault == LOST_DEPENDENT and line.code >= 300:
+            self._hit = None
+        elif fault == LOST_DEPENDENT:
+            kind = f"{line.resource}.{line.group}".rstrip(".")
+            self._tasks.start_soon(lifecycle.evict, cluster, kind, line.name, line.namespace)
 
     def _crash(self, cluster: Cluster, client: str) -> None:
         try:
@@ -288,6 +373,28 @@ class Tap:
                     yield Terminating(resource, name, finalizers, since_s)
 
 
+def is_tool(user_agent: str) -> bool:
+    """Check whether a user agent is that of kubectl or Helm, and not of an operator like them."""
+    return _TOOL.fullmatch(user_agent.partition("/")[0].lower()) is not None
+
+
+def _lag_rule(lag: Lag) -> FaultRule:
+    if not lag.resource:
+        return FaultRule("hold-event", delay_s=lag.seconds)
+    return FaultRule("hold-event", delay_s=lag.seconds, resources=(lag.resource,), times=1)
+
+
+async def _blocked_owners(cluster: Cluster, body: Any) -> tuple[tuple[str, str], ...]:
+    """Return the group and resource of the owners that a write names with blockOwnerDeletion."""
+    owners = []
+    with suppress(ActorError, StatusError, LookupError, TypeError, ValueError, AttributeError):
+        for reference in body["metadata"]["ownerReferences"]:
+            if reference.get("blockOwnerDeletion"):
+                kind = await cluster.client.kind_of(reference)
+                owners.append((kind.group, kind.plural))
+    return tuple(owners)
+
+
 def _real_s() -> float:
     """Read a clock that does not jump."""
     if is_skipping():
@@ -301,8 +408,7 @@ def _effect(intercepted: Intercepted) -> tuple[tuple[str, ...], dict[str, Any]]:
     resource, _, subresource = subject.resource.partition("/")
     if subject.verb not in kinds.WRITES or resource == "customresourcedefinitions":
         return (), {}
-    objects = intercepted.objects
-    entry = objects.get(subject.namespace, subject.name) or objects.get("", subject.name)
+    entry = stored(intercepted)
     if subject.verb.startswith("delete"):
         return (kinds.NO_EFFECT if subject.name and not entry else ()), {}
     body = _body(request)

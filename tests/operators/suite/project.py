@@ -14,12 +14,14 @@ import tempfile
 import threading
 import time
 from contextlib import nullcontext, suppress
-from http.client import HTTPSConnection
+from http.client import HTTPException, HTTPSConnection
 from pathlib import Path
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 FLAW, APART = os.environ.get("FLAW", ""), os.environ.get("APART", "")
+BROKEN = OSError, HTTPException, ValueError
+"""What a failed request or a cut watch raises."""
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
 
@@ -96,7 +98,7 @@ def reconcile(order):
 
 def operate():
     while True:
-        with suppress(OSError), send("GET", "configmaps?labelSelector=order&watch=1") as events:
+        with suppress(*BROKEN), send("GET", "configmaps?labelSelector=order&watch=1") as events:
             for event in map(json.loads, events):
                 if event["type"] in ("ADDED", "MODIFIED"):
                     reconcile(event["object"])
@@ -165,11 +167,11 @@ class TestOrder:
 
         pytest.skip()
 
-    def test_every_other_time(self):
+    def test_first_time_only(self):
         with Path("runs").open("a") as runs:
             runs.write("x")
         assert self.wait_for_secrets()
-        assert len(Path("runs").read_text()) % 2
+        assert Path("runs").read_text() == "x"
 
 
 class TestInOrder:

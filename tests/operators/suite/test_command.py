@@ -1,54 +1,18 @@
 """``kube-actors test --suite`` on a real pytest suite and a real ``go test``."""
 
-import json
-import os
 import re
 import shlex
-import shutil
 import subprocess
 import sys
-from pathlib import Path
-from typing import NamedTuple
 
 import pytest
 
 from tests.support.go_project import PROJECT, go_environment
-from tests.support.namespaces import offline
 
 pytestmark = pytest.mark.system
 
 PYTEST = f"{shlex.quote(sys.executable)} -m pytest project.py"
 SECRET = "verb=create,resource=secrets,fields=metadata.annotations"
-
-
-class Done(NamedTuple):
-    code: int
-    output: str
-    data: dict
-
-    def command_after(self, label):
-        """Return the words after `kube-actors test` in a command that the output suggests."""
-        return shlex.split(re.search(rf"{label}.*:\s+kube-actors test (.*)", self.output)[1])
-
-
-@pytest.fixture
-def search(tmp_path):
-    shutil.copy(Path(__file__).with_name("project.py"), tmp_path)
-
-    def run(*words, directory=tmp_path, variables=os.environ, **settings):
-        command = [sys.executable, "-m", "kube_actors", "test", *words, "--json"]
-        own = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "XDG_CACHE_HOME": str(tmp_path / ".cache")}
-        done = subprocess.run(
-            [*offline(), *command],
-            cwd=directory,
-            env={**variables, **own, **settings},
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        return Done(done.returncode, done.stderr, json.loads(done.stdout or "{}"))
-
-    return run
 
 
 def inject(test, point):
@@ -131,9 +95,11 @@ def test_a_hot_loop_is_found_though_its_test_passes(search):
 
 
 def test_tests_that_fail_or_vary_without_faults_are_left_out(search, tmp_path):
-    done = search("--suite", f"{PYTEST} -k 'broken or other'", "--jobs", "1", "--report", "out")
+    done = search(
+        "--suite", f"{PYTEST} -k 'broken or first_time'", "--jobs", "1", "--report", "out"
+    )
     assert "test_broken` fails without faults" in done.output
-    assert "test_every_other_time` sometimes fails without faults" in done.output
+    assert "test_first_time_only` sometimes fails without faults" in done.output
     assert (done.code, len(done.data["left_out"])) == (2, 2)
     page = (tmp_path / "out" / "report.html").read_text()
     assert "&lt;b&gt;never" in page
@@ -165,7 +131,7 @@ def test_a_test_that_needs_an_earlier_test_runs_with_its_file(search):
 
 
 def test_a_repeated_command_continues_until_a_source_file_changes(search, tmp_path):
-    words = "--suite", f"{PYTEST} -k test_secret", "--budget", "2", "--jobs", "1"
+    words = "--suite", f"{PYTEST} -k test_secret", "--budget", "3", "--jobs", "1"
     outputs = [search(*words, KUBE_ACTORS_NO_CACHE="0").output for _ in range(3)]
     earlier = [int(re.search(r"continued after (\d+)", text)[1]) for text in outputs[1:]]
     assert 0 < earlier[0] < earlier[1]
@@ -219,3 +185,27 @@ def test_a_dropped_error_is_found_under_go_test_with_envtest(search):
 def go_cache():
     """Return Go's build cache, which would move with $XDG_CACHE_HOME."""
     return subprocess.check_output(["go", "env", "GOCACHE"], text=True).strip()
+
+
+def test_a_suite_whose_set_up_fails_is_given_up_after_few_runs(search, tmp_path):
+    (tmp_path / "conftest.py").write_text(
+        "import os\n"
+        "def pytest_runtestloop(session):\n"
+        "    if not session.config.option.collectonly:\n"
+        "        os._exit(1)\n"
+    )
+    done = search("--suite", PYTEST, "--jobs", "1")
+    assert (done.code, len(done.data["left_out"])) == (2, 8), done.output
+    assert done.data["runs"] < 8
+
+
+def test_tests_that_listen_on_a_fixed_port_still_run_in_parallel(search, tmp_path):
+    (tmp_path / "conftest.py").write_text(
+        "import socket\n"
+        "def pytest_runtest_setup(item):\n"
+        "    item.config.metrics = socket.create_server(('127.0.0.1', 8080))\n"
+    )
+    words = "--suite", f"{PYTEST} -k test_secret", "--fault", "api-lose-answer", "--jobs", "2"
+    done = search(*words, "--budget", "8")
+    assert done.code == 0, done.output
+    assert any("a network of its own" in note for note in done.data["notes"]), done.data

@@ -8,7 +8,7 @@ from kube_actors.operators.suite import kinds
 from kube_actors.operators.suite.kinds import NO_EFFECT, Kind
 from kube_actors.operators.suite.points import find_candidates
 from kube_actors.operators.suite.record import ERROR, FAULTS, STALE_WATCH, Point, parse_point
-from kube_actors.operators.suite.schedule import Lead, Profile, Schedule
+from kube_actors.operators.suite.schedule import Lead, Profile, Schedule, Shard
 from tests.operators.suite.runs import CHILD, CREATE, POLL, STATUS, WATCH, call, run
 
 STORED = {"metadata": {"finalizers": ["a"]}, "spec": {"size": 1}, "status": {"phase": "New"}}
@@ -63,11 +63,13 @@ def test_a_wrong_point_is_explained(text, problem):
         parse_point(text)
 
 
-def order(leads=(), **tests):
+def order(leads=(), senders=None, shard=None, **tests):
     """Return all points in the order of the search; each test is its cost and its calls."""
-    schedule, found = Schedule(FAULTS), []
+    schedule, found = Schedule(FAULTS, shard or Shard()), []
+    schedule.senders = senders or {}
     for name, (cost_s, *calls) in tests.items():
-        schedule.add(name, "", Profile(cost_s, False, find_candidates(run(call(0, WATCH), *calls))))
+        candidates = find_candidates(run(call(0, WATCH), *calls))
+        schedule.profiles[name] = Profile(cost_s, False, candidates)
     while best := schedule.best():
         schedule.profiles[best[0]].tried.add(best[1])
         schedule.leads |= {key: lead for key, lead in leads if key == best[1][:2]}
@@ -110,3 +112,17 @@ def test_only_an_operator_of_its_own_is_crashed_and_kubectl_gets_no_fault():
     points = [each.point for each in find_candidates(run(*calls, separate_clients={"pod/a/b"}))]
     assert {point.kind for point in points if point.fault == "crash-after"} == {STATUS}
     assert {point.kind for point in points} == {STATUS, CHILD}
+
+
+def test_requests_that_seem_the_tests_own_come_after_several_rounds_of_the_operators():
+    calls = call(1, CREATE), *(call(at_s, STATUS) for at_s in range(2, 8))
+    found = order(senders={CREATE: False, STATUS: True}, test=(1, *calls))
+    kinds = [point.kind for _, point in found if point.kind != WATCH]
+    assert kinds == [STATUS] * kinds.count(STATUS) + [CREATE] * kinds.count(CREATE)
+
+
+def test_shards_divide_all_points_among_them():
+    calls = call(1, CREATE), call(2, CHILD), call(3, STATUS), call(4, POLL)
+    parts = [order(shard=Shard(number, 3), test=(1, *calls)) for number in (1, 2, 3)]
+    assert all(parts)
+    assert sorted(point for part in parts for point in part) == sorted(order(test=(1, *calls)))
