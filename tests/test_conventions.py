@@ -64,6 +64,8 @@ ALLOWED = {
     "kube_actors/campaign/suite/plugin/kube_actors_suite_plugin.py": {"time.time"},
     "kube_actors/campaign/suite/process.py": {"time.time"},
     "kube_actors/cli/operators/suite.py": {"time.monotonic"},
+    "kube_actors/operators/suite/lifecycle.py": {"time.time"},
+    "kube_actors/operators/suite/owners.py": {"time.time"},
     "kube_actors/operators/suite/run.py": {"time.monotonic"},
     "kube_actors/operators/suite/search.py": {"time.monotonic"},
     "kube_actors/operators/suite/tap.py": {"time.monotonic", "time.time"},
@@ -146,6 +148,7 @@ SLEEPING = {
     # An operator under test, on skipped or virtual time.
     "tests/operators/site_operator.py": {"time.sleep"},
     "tests/operators/suite/project.py": {"time.sleep"},
+    "tests/operators/suite/task_project.py": {"time.sleep"},
     # Inside ``kube_actors.run``, it takes virtual time.
     "tests/simulation/processes/programs/member.py": {"time.sleep"},
     "tests/simulation/processes/programs/threads_and_clocks.py": {"time.sleep"},

@@ -24,6 +24,7 @@ from kube_actors.host.features import SUBORDINATE_IDS
 from kube_actors.host.user_ids import has_other_ids, map_subordinate_ids
 
 _CLONE_NEWUSER: Final = 1 << 28
+_CLONE_NEWNET: Final = 1 << 30
 _SIOCSIFFLAGS, _IFF_UP, _CAPABILITY_VERSION_3 = 0x8914, 1, 0x20080522
 _DYING_S: Final = 1.0
 """How long to wait, after a process was killed, for its pods to end before cleaning up."""
@@ -80,12 +81,11 @@ def enter_private_network() -> None:
     import fcntl
 
     uid, gid = os.geteuid(), os.getegid()
-    try:
-        os.unshare(os.CLONE_NEWNET)
-        is_privileged = True
-    except PermissionError:
-        os.unshare(os.CLONE_NEWNET | os.CLONE_NEWUSER)
-        is_privileged = False
+    libc = ctypes.CDLL(None, use_errno=True)
+    is_privileged = libc.unshare(_CLONE_NEWNET) == 0
+    if not is_privileged:
+        if libc.unshare(_CLONE_NEWNET | _CLONE_NEWUSER):
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
         maps = {"setgroups": "deny", "uid_map": f"{uid} {uid} 1", "gid_map": f"{gid} {gid} 1"}
         for name, text in maps.items():
             Path("/proc/self", name).write_text(text, "ascii")
@@ -93,7 +93,7 @@ def enter_private_network() -> None:
         fcntl.ioctl(control, _SIOCSIFFLAGS, struct.pack("16sh22x", b"lo", _IFF_UP))
     if not is_privileged:
         # A tracer loses the new namespace's capabilities at its start, and may not trace more.
-        ctypes.CDLL(None).capset(struct.pack("Ii", _CAPABILITY_VERSION_3, 0), bytes(24))
+        libc.capset(struct.pack("Ii", _CAPABILITY_VERSION_3, 0), bytes(24))
 
 
 def real_user_id() -> int:

@@ -10,11 +10,12 @@ from attrs import evolve
 
 from kube_actors.api import Object, StatusError
 from kube_actors.api.manifest import load_manifest
-from kube_actors.apiserver.auth.covering import uncovered
+from kube_actors.apiserver.auth import uncovered
 from kube_actors.operators.suite import judge
 from kube_actors.operators.suite.confirmation import Bug, Steps
 from kube_actors.operators.suite.kinds import EVENT, Kind
 from kube_actors.operators.suite.record import PATIENCE_S, Call, Hold, Run, SuiteRunPlan
+from kube_actors.serialization import read_text
 
 _DIRECTORY: Final = Path("config/rbac")
 _OBSERVED_S: Final = 35.0
@@ -49,7 +50,7 @@ def read_role(test_directory: str) -> Role | None:
 def _objects(directory: Path) -> Iterator[Object]:
     for path in sorted(directory.rglob("*.y*ml")):
         # Kustomize's own files and patches lie beside the manifests.
-        if b"rbac.authorization.k8s.io" in path.read_bytes() and path.stem != "kustomization":
+        if "rbac.authorization.k8s.io" in read_text(path) and path.stem != "kustomization":
             try:
                 yield from (each.value for each in load_manifest(path))
             except StatusError as error:
