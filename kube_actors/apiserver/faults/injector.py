@@ -74,7 +74,9 @@ class Injector:
         subject = await self._subject(request, user, target)
         self._request_subject = subject = attrs.evolve(subject, revision=server.cache.revision)
         if self._book.interceptor and target.kind is not None:
-            intercepted = Intercepted(subject, request, user, server.cached(target.kind))
+            intercepted = Intercepted(
+                subject, request, user, server.cached(target.kind), self.response.delay
+            )
             if rule := await self._book.interceptor(intercepted):
                 await self._apply_rule(
                     ActiveRule(rule, 0, parse_label_selector("")), request, target

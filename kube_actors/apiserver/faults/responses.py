@@ -25,11 +25,13 @@ class ResponseFaults:
     Attributes:
         cut: Where the connection breaks: before the response, in its head or in its body.
         slow: The rule that delays the second half of the body, or of a stream's first chunk.
+        delay_s: How long the whole response is withheld.
     """
 
     def __init__(self) -> None:
         self.cut: Literal["", "before", "head", "body"] = ""
         self.slow: ActiveRule | None = None
+        self.delay_s = 0.0
         self._scope = anyio.CancelScope()
         self._in_order = anyio.Lock(fast_acquire=True)
 
@@ -51,8 +53,15 @@ class ResponseFaults:
         await anyio.lowlevel.checkpoint()
         raise ConnectionAbortedError(INJECTED)
 
+    def delay(self, seconds: float) -> None:
+        """Withhold the whole response, so that even a client which ignores the body waits."""
+        self.delay_s = seconds
+
     async def head(self) -> None:
         """Call this before the status and headers are sent."""
+        if delay_s := self.delay_s:
+            self.delay_s = 0.0
+            await anyio.sleep(delay_s)
         if self.cut == "body":
             self._scope.deadline = anyio.current_time() + _SILENCE_S
         elif self.cut:

@@ -52,6 +52,7 @@ class Intercepted:
     request: Request
     user: User
     objects: ResourceCache
+    delay_response: Callable[[float], None]
 
 
 Possible = Callable[[FaultRule], bool]

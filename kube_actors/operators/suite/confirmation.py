@@ -143,12 +143,12 @@ def _examine_lifecycle(
         return symptom in judge.symptoms_of(run, baselines, without)
 
     assert failed.plan.hold
-    assert failed.held
-    if judge.symptoms_of((yield SuiteRunPlan(hold=failed.plan.hold)), baselines, without):
-        return judge.NOT_BLOCKED
-    if not (yield from is_tests_own(baselines[0], failed.held)):
-        return judge.NOT_BLOCKED
     long_hold = evolve(failed.plan.hold, seconds=PATIENCE_S)
+    # Only a test that has sent the request outlasts so long a delay of it, and then passes.
+    control = yield SuiteRunPlan(hold=long_hold)
+    is_blocked = control.held and control.outcome.duration_s >= control.release_s
+    if not control.is_cut and (not is_blocked or judge.symptoms_of(control, baselines, without)):
+        return judge.NOT_BLOCKED
     patient = yield evolve(failed.plan, hold=long_hold)
     if patient.hit and not (patient.outcome.failure or has_symptom(patient)):
         return judge.IMPATIENT
@@ -156,7 +156,7 @@ def _examine_lifecycle(
     reruns, repeats = yield from _rerun(failed.plan, has_symptom)
     if not (repeats or any(run.outcome.failure for run in reruns)):
         return judge.NOT_CONFIRMED
-    is_certain = bool(given_s) and repeats == _RERUNS_NEEDED
+    is_certain = bool(given_s) and repeats == _RERUNS_NEEDED and not control.is_cut
     recurrence = 1 + repeats, 1 + len(reruns)
     differences = tuple(judge.unusual_values(failed, baselines))
     return Bug(symptom, failed, recurrence, differences, given_s, is_undecided=not is_certain)

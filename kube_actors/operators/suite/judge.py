@@ -136,7 +136,10 @@ def blocking_hold(run: Run, call: Call) -> Hold:
     """Return a delay of a run's call that outlasts the test, unless the test waits for the call."""
     rest_s = 2 * (run.outcome.duration_s - call.at_s) + 30
     # The run may not have shown the test's longest timeout.
-    return Hold(call.kind, rest_s + PATIENCE_S, call.nth, real_max_s=10.0, min_s=rest_s)
+    # A cut run tells less, so a test that failed at once, and is the likely sender, gets longer.
+    is_likely = run.outcome.failure and failed_s(run) < call.at_s + _AT_ONCE_S
+    real_max_s = 40.0 if is_likely else 10.0
+    return Hold(call.kind, rest_s + PATIENCE_S, call.nth, real_max_s=real_max_s, min_s=rest_s)
 
 
 def has_waited(probe: Run, *, can_hang: bool) -> bool:

@@ -220,9 +220,10 @@ class Tap:
         self._unanswered[id(request)] = index
         call, point, hold = self._calls[index], self._plan.point, self._plan.hold
         if point and (point.kind, point.nth) == (kind, call.nth):
-            if point.fault not in LIFECYCLE_FAULTS:
+            if point.fault in LIFECYCLE_FAULTS:
+                await self._disturb_lifecycle(cluster, intercepted, point.fault, index)
+            elif not is_from_tool:  # Its request may have taken the number of the operator's.
                 return await self._inject(cluster, intercepted, point.fault, index)
-            await self._disturb_lifecycle(cluster, intercepted, point.fault, index)
         if (lag := self._plan.lag) and lag.delays(kind):
             await anyio.sleep(lag.seconds)
         if self._repeats_failed_write(call) and self._repeats < _REPEATS_MAX:
@@ -232,7 +233,8 @@ class Tap:
             self._held = index
             self._tasks.start_soon(self._supervise_delay, hold)
             if hold.is_of_response:
-                return FaultRule("slow-answer", delay_s=hold.seconds)
+                intercepted.delay_response(hold.seconds)
+                return None
             with self._sender_paused(call):
                 await anyio.sleep(hold.seconds)
         return None

@@ -78,7 +78,7 @@ def wait_for(path, state):
 
 def start_task(name):
     metadata = {"name": name, "labels": {"task": ""}, "annotations": {"state": "open"}}
-    assert api("POST", "configmaps", {"metadata": metadata})
+    send("POST", "configmaps", {"metadata": metadata}).close()  # It does not wait for the body.
     wait_for(f"secrets/{name}", "running")
     if FLAW == "hasty-test":
         assert annotations_of(f"configmaps/{name}")["state"] == "running"

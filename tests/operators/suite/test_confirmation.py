@@ -7,9 +7,16 @@ from attrs import evolve
 
 from kube_actors.campaign.suite import Failure, Outcome
 from kube_actors.operators.suite import Found, Tally, judge, verdict_of
-from kube_actors.operators.suite.confirmation import Varies, examine, is_tests_own
+from kube_actors.operators.suite.confirmation import Bug, Varies, examine, is_tests_own
 from kube_actors.operators.suite.kinds import NO_EFFECT
-from kube_actors.operators.suite.record import ERROR, PATIENCE_S, Point, SuiteRunPlan
+from kube_actors.operators.suite.record import (
+    ERROR,
+    LOST_DEPENDENT,
+    PATIENCE_S,
+    Hold,
+    Point,
+    SuiteRunPlan,
+)
 from tests.operators.suite.runs import CHILD, CREATE, POLL, STATUS, call, run
 
 FAULT = SuiteRunPlan(Point(ERROR, STATUS, 1))
@@ -167,3 +174,28 @@ def test_an_object_too_many_needs_no_more_time():
 def test_writes_without_effect_on_a_short_timer_are_no_hot_loop(fields, period_s, is_hot):
     calls = (call(step * period_s, STATUS._replace(fields=fields)) for step in range(200))
     assert bool(judge.hot_loop(run(*calls))) == is_hot
+
+
+@pytest.mark.parametrize(
+    ("control_end", "patient_end", "expected"),
+    [
+        ({"duration_s": 340}, {"fails_at": 345}, "finding"),
+        ({"duration_s": 340}, {"duration_s": 340}, judge.IMPATIENT),
+        ({"duration_s": 9}, {"fails_at": 345}, judge.NOT_BLOCKED),
+        ({"fails_at": 340}, {"fails_at": 345}, judge.NOT_BLOCKED),
+    ],
+    ids=["lasting damage", "late recovery", "the operator's request", "the delay breaks the test"],
+)
+def test_a_lifecycle_fault_counts_only_if_the_test_was_blocked_and_the_damage_lasts(
+    control_end, patient_end, expected
+):
+    calls = call(1, CREATE), call(2, CHILD), call(5, POLL)
+    plan = SuiteRunPlan(Point(LOST_DEPENDENT, CHILD, 1), Hold(CREATE, 25, 1, is_of_response=True))
+    failed = run(*calls, plan=plan, fails_at=40)
+    conclusion = decide(
+        failed,
+        probe=lambda plan: run(*calls, plan=plan, **control_end),
+        patient=lambda each: failed if each == plan else run(*calls, plan=each, **patient_end),
+    )
+    is_finding = isinstance(conclusion, Bug) and not conclusion.is_undecided
+    assert ("finding" if is_finding else conclusion) == expected
