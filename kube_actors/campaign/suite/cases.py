@@ -44,7 +44,6 @@ class TestCase:
 
     Attributes:
         variables: The environment variables that the user's command or the framework sets.
-        group: The file or the container of the test. Tests of one group are often alike.
         uses_envtest: The test's program can start a control plane of its own.
         container: This test together with its neighbours, in case it needs them to run first.
         members: The tests that a run selects; none if it runs whatever the user's command selects.
@@ -57,7 +56,6 @@ class TestCase:
     arguments: tuple[str, ...]
     directory: str
     variables: Mapping[str, str] = Factory(dict)
-    group: str = ""
     uses_envtest: bool = False
     container: "TestCase | None" = None
     members: tuple[Member, ...] = ()

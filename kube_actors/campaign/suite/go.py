@@ -91,7 +91,7 @@ def _package(start_file: Path) -> TestCase:
     kept = [word for word in arguments if not _REPLACED.match(word)]
     name = os.path.relpath(directory)
     framework: Any = "ginkgo" if has_ginkgo else "go"
-    return TestCase(name, framework, (*kept, *_OF_ONE_RUN), directory, variables, name, has_envtest)
+    return TestCase(name, framework, (*kept, *_OF_ONE_RUN), directory, variables, has_envtest)
 
 
 def list_tests(package: TestCase, execute: Callable[[TestCase], Outcome]) -> list[TestCase]:
@@ -230,7 +230,6 @@ def _specs(runner: TestCase, report: bytes) -> list[TestCase]:
             name=" ".join(name.split()),
             arguments=arguments,
             members=tuple(Member(" ".join(spec), suite["SuiteDescription"]) for spec in specs),
-            group=" ".join((runner.group, *path[:1])),
             container=container(parent) if parent else None,
         )
 

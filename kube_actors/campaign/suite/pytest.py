@@ -64,7 +64,7 @@ def list_tests(suite: TestCase, execute: Callable[[TestCase], Outcome]) -> list[
     run = as_one_run(suite)
 
     def as_test(member: Member) -> TestCase:
-        test = evolve(run, name=member.name, group=member.scope, members=(member,))
+        test = evolve(run, name=member.name, members=(member,))
         file, is_in_file, _ = member.name.partition("::")
         if is_in_file and 1 < len(neighbours := files[member.scope]) <= CONTAINED_MAX:
             return evolve(test, container=evolve(test, name=file, members=tuple(neighbours)))

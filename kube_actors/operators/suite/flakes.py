@@ -13,6 +13,8 @@ from kube_actors.operators.suite.kinds import EVENT, Kind
 from kube_actors.operators.suite.record import DELAYS_S, Lag, Point, Run, SuiteRunPlan
 
 FLAKY: Final = "flaky-test"
+ATTEMPTS: Final = 4
+"""How often a test that may be flaky runs without a delay, until it passes."""
 _SUSPECTS_MAX: Final = 8
 _RUNS: Final = 4
 """A delay explains a test only if the test fails at one assertion in all of this many runs."""

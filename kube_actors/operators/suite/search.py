@@ -265,7 +265,9 @@ class Search:
             task = self._trial(*best)
         elif self._backlog:
             tests, senders = self._backlog.take(), dict(self._schedule.senders)
-            task = Learn(tests, senders, set(self._examined), self._roles.get(tests[0].directory))
+            role = self._roles.get(tests[0].directory)
+            attempts = flakes.ATTEMPTS if self._seeks_flakes else 1
+            task = Learn(tests, senders, set(self._examined), role, attempts)
         else:
             task = self._next_scan()
         self._running += [task] if task else []

@@ -40,12 +40,14 @@ class Learn:
     Attributes:
         senders: For each kind of request that is known, whether the operator sends it.
         known: The symptoms of fault-free runs that have been examined already.
+        attempts: How often a single test may run, until it passes.
     """
 
     tests: Sequence[TestCase]
     senders: Mapping[Kind, bool | None] = Factory(dict)
     known: Collection[judge.Symptom | permissions.Denial] = ()
     role: permissions.Role | None = None
+    attempts: int = 1
 
 
 @frozen
@@ -123,7 +125,7 @@ class _Worker:
         result, tests = self.result, {test.name: test for test in task.tests}
         if len(tests) > 1:
             result.passed = self._passing(task.tests, self._first_run(as_batch(task.tests)))
-        elif run := self._baseline(task.tests[0]):
+        elif run := self._baseline(task.tests[0], task.attempts):
             result.passed = {task.tests[0].name: run}
         can_react = {name: run for name, run in result.passed.items() if _has_hidden_operator(run)}
         if chosen := [tests[name] for name in batches.covering(can_react, task.senders)]:
@@ -213,15 +215,17 @@ class _Worker:
     def _explain(self, test: TestCase, lag: Lag) -> None:
         """Explain a test's failure under a lag. Such a test may well fail without one, too."""
         self._usual_s = None
-        runs = (self._run(test, SuiteRunPlan()) for _ in range(3))
+        runs = (self._run(test, SuiteRunPlan()) for _ in range(flakes.ATTEMPTS))
         if baseline := next((run for run in runs if not run.outcome.failure), None):
             self._usual_s = baseline.outcome.duration_s
             if bug := self._follow(test, flakes.explain(lag, baseline)):
                 self.result.conclusions.append((test.name, bug))
 
-    def _baseline(self, test: TestCase) -> Run | None:
-        """Run a test alone without faults; None if it fails."""
+    def _baseline(self, test: TestCase, attempts: int = 1) -> Run | None:
+        """Run a test alone without faults; None if it fails at each attempt."""
         run = self._first_run(test)
+        while run.outcome.failure and (attempts := attempts - 1):
+            run = self._first_run(test)
         if run.outcome.failure:
             self.result.conclusions.append((test.name, Varies(run)))
             return None
