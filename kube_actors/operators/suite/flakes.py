@@ -12,7 +12,6 @@ from kube_actors.operators.suite.confirmation import Bug, Steps
 from kube_actors.operators.suite.kinds import EVENT, Kind
 from kube_actors.operators.suite.record import DELAYS_S, Lag, Point, Run, SuiteRunPlan
 
-FLAKY: Final = "flaky-test"
 ATTEMPTS: Final = 4
 """How often a test that may be flaky runs without a delay, until it passes."""
 _SUSPECTS_MAX: Final = 8
@@ -40,14 +39,12 @@ def explain(lag: Lag, baseline: Run) -> Steps[Bug | None]:
 
 def confirm(delayed: Run, baseline: Run) -> Steps[Bug | None]:
     """Return a finding if a run with one delay has failed, and always fails in the same place."""
-    if not (delayed.hit and (failure := delayed.outcome.failure)):
+    if not (symptom := judge.flaky_test(delayed)):
         return None
     for _ in range(_RUNS - 1):
-        again = yield delayed.plan
-        if not (again.outcome.failure and again.outcome.failure.location == failure.location):
+        if judge.flaky_test((yield delayed.plan)) != symptom:
             return None
-    surplus = tuple(judge.surplus(delayed, [baseline]))
-    return Bug(judge.Symptom(FLAKY, failure.location), delayed, (_RUNS, _RUNS), surplus)
+    return Bug(symptom, delayed, (_RUNS, _RUNS), tuple(judge.surplus(delayed, [baseline])))
 
 
 def _suspects(lag: Lag, lagged: Run, baseline: Run) -> Iterator[Point]:

@@ -21,6 +21,7 @@ from kube_actors.operators.suite.record import (
     Run,
 )
 
+FLAKY: Final = "flaky-test"
 HOT_LOOP_WRITES: Final = 100
 _AT_ONCE_S: Final = 1.0
 _SAME_RECONCILE_S: Final = 0.2
@@ -94,6 +95,17 @@ def _symptoms(run: Run) -> Iterator[Symptom]:
         yield Symptom("quiescence", f"{call.kind.verb} {call.kind.resource}")
     if not failure:  # A failed test may have left out a step that a finalizer waits for.
         yield from (Symptom("finalizers", stuck.resource) for stuck in run.terminating)
+
+
+def flaky_test(delayed: Run) -> Symptom | None:
+    """Return the symptom of a run in which one call came late, if its test has failed."""
+    failure = delayed.outcome.failure
+    return Symptom(FLAKY, failure.location) if failure and delayed.hit else None
+
+
+def missing_permission(permission: str) -> Symptom:
+    """Return the symptom of a request of the operator that its role denies."""
+    return Symptom("permissions", permission)
 
 
 def hot_loop(run: Run) -> Call | None:

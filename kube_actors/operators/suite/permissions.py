@@ -132,7 +132,7 @@ def confirm(
     is_reaction = senders.get(call.kind, False) or call.kind.verb == "watch"
     if not (polls or is_reaction):
         return None
-    return Bug(judge.Symptom("permissions", denial.permission), evolve(run, hit=call), (1, 1))
+    return Bug(judge.missing_permission(denial.permission), evolve(run, hit=call), (1, 1))
 
 
 def _needs(call: Call) -> Iterator[tuple[str, str, str, str]]:

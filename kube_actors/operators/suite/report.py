@@ -19,7 +19,7 @@ from kube_actors.operators.plan import FAULTS
 from kube_actors.operators.record.incidents import HOT_LOOP_WINDOW_S
 from kube_actors.operators.record.record import NOISE
 from kube_actors.operators.suite import judge
-from kube_actors.operators.suite.flakes import FLAKY
+from kube_actors.operators.suite.judge import FLAKY
 from kube_actors.operators.suite.kinds import EVENT
 from kube_actors.operators.suite.record import (
     DELAYS_S,

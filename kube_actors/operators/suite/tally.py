@@ -9,7 +9,7 @@ from attrs import Factory, define, frozen
 from kube_actors.campaign import Ending, Exempted, Share
 from kube_actors.campaign.suite import SKIPPED, Failure
 from kube_actors.operators.suite.confirmation import Bug
-from kube_actors.operators.suite.flakes import FLAKY
+from kube_actors.operators.suite.judge import FLAKY
 from kube_actors.operators.suite.record import Point
 
 

@@ -144,7 +144,7 @@ class _Worker:
         for name, run in result.passed.items():
             for denial, call in permissions.denied(run, task.role, senders).items():
                 examined = {*task.known, *result.symptoms}
-                symptom = judge.Symptom("permissions", denial.permission)
+                symptom = judge.missing_permission(denial.permission)
                 if examined.isdisjoint((denial, symptom)):
                     result.symptoms.append(denial)
                     steps = permissions.confirm(run, denial, call, senders)
