@@ -50,6 +50,10 @@ NOT_BLOCKED: Final = Exemption(
     "The test could not be kept waiting during a lifecycle fault: it fails from the delay alone, "
     "or the delayed request is not its own.",
 )
+PASSES_ALONE: Final = Exemption(
+    "passes-alone",
+    "The test did not pass in one process with other tests, without faults, and then passed alone.",
+)
 NOT_CONFIRMED: Final = Exemption(
     "not-confirmed", "The test failed once, and then passed twice with the same fault."
 )
@@ -61,6 +65,7 @@ STILL_FINDINGS: Final = {
     IMPATIENT: f"a failure that outlasts {PATIENCE_S:.0f} s, or 75 s of real time",
     COUNTS: "an object too many or too few; a number or a phase that no fault-free run wrote",
     NOT_BLOCKED: "a test that passes with the delay, and fails with the fault behind that delay",
+    PASSES_ALONE: "a test that also fails alone, which counts as not tested",
     NOT_CONFIRMED: "a failure that recurs twice; one that recurs once counts as not tested",
 }
 """Each exemption of ``--suite``, with the most similar observations that it does not excuse."""

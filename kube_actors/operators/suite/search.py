@@ -123,6 +123,7 @@ class Search:
         self._settings, self.tally = settings, tally
         self._chosen, self._tests = tests, _with_containers(tests)
         self._tried_containers: set[str] = set()
+        self._failed_in_batch: set[str] = set()
         self._failed_set_ups = Counter[str]()
         self._schedule = Schedule(settings.faults, settings.shard)
         self._samples: dict[str, Run] = {}
@@ -258,7 +259,9 @@ class Search:
         if tally.runs >= settings.runs_max or len(tally.findings) >= settings.findings_max:
             return None
         task: Task | None
-        is_learning = self._backlog and self._elapsed_s() < settings.time_s * _LEARNING_SHARE
+        is_early = self._elapsed_s() < settings.time_s * _LEARNING_SHARE
+        # A test that waits to run alone may have failed, which must not go unreported.
+        is_learning = self._backlog.alone or (self._backlog and is_early)
         if self._suspects:
             task = self._trial(*self._suspects.pop(0))
         elif not (is_learning or settings.point) and (best := self._schedule.best()):
@@ -342,7 +345,7 @@ class Search:
                 case Trial():
                     self._note_trial(task, result)
                 case Scan():
-                    self._note_scan(task)
+                    self._note_scan(task, result)
             for name, conclusion in result.conclusions:
                 self._conclude(name, task.point if isinstance(task, Trial) else None, conclusion)
         self._count()
@@ -359,6 +362,10 @@ class Search:
             if run := result.passed.get(test.name):
                 self._samples[test.name] = run
                 self._add_profile(test, run)
+                if test.name in self._failed_in_batch:
+                    self.tally.exempted.append(judge.exempted(judge.PASSES_ALONE, test.name, None))
+            elif task.tests[1:]:
+                self._failed_in_batch.add(test.name)
             is_open = task.tests[1:] and test.name not in self.tally.left_out
             if is_open and (not run or self._has_new_symptom(run)):
                 self._backlog.run_alone(test)
@@ -438,10 +445,10 @@ class Search:
         if not conclusions and run.hit and (lead := _lead_of(run, usual)):
             self._schedule.leads[point[:2]] = lead
 
-    def _note_scan(self, task: Scan) -> None:
-        self.tally.has_operator = True
-        for test in task.tests:
-            self.tally.injected.setdefault(test.name, Counter())[task.lag.fault] += 1
+    def _note_scan(self, task: Scan, result: Result) -> None:
+        self.tally.has_operator |= bool(result.delayed)
+        for name in result.delayed:
+            self.tally.injected.setdefault(name, Counter())[task.lag.fault] += 1
 
     def _conclude(self, name: str, point: Point | None, conclusion: Conclusion) -> None:
         tally = self.tally

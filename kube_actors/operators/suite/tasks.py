@@ -98,6 +98,7 @@ class Result:
         conclusions: For each thing that went wrong, the name of its test and what it is.
         is_operators: Whether the operator sent the request with the fault; None if unknown.
         symptoms: The symptoms that were examined.
+        delayed: For ``Scan``, the tests that have run with the lag.
     """
 
     passed: dict[str, Run] = Factory(dict)
@@ -108,6 +109,7 @@ class Result:
     conclusions: list[tuple[str, Conclusion]] = Factory(list)
     is_operators: bool | None = None
     symptoms: list[judge.Symptom | permissions.Denial] = Factory(list)
+    delayed: list[str] = Factory(list)
     runs: int = 0
     faulted_runs: int = 0
     cost_s: float = 0.0
@@ -129,8 +131,7 @@ class _Worker:
             result.passed = {task.tests[0].name: run}
         can_react = {name: run for name, run in result.passed.items() if _has_hidden_operator(run)}
         if chosen := [tests[name] for name in batches.covering(can_react, task.senders)]:
-            together = as_batch(chosen) if chosen[1:] else chosen[0]
-            lagged = self._run(together, SuiteRunPlan(lag=batches.SENDERS_LAG))
+            lagged = self._run(as_batch(chosen), SuiteRunPlan(lag=batches.SENDERS_LAG))
             parts = batches.split(lagged, results_of(chosen, lagged.outcome))
             result.senders = batches.operators_kinds(parts.values() or [lagged])
             for name in (name for name, part in parts.items() if part.outcome.failure):
@@ -200,14 +201,14 @@ class _Worker:
 
     def scan(self, task: Scan) -> None:
         self._has_kubeconfig, known = task.has_kubeconfig, set(task.known)
-        tests = task.tests
-        batch = self._run(as_batch(tests) if tests[1:] else tests[0], SuiteRunPlan(lag=task.lag))
-        failures = {tests[0].name: batch.outcome.failure}
-        if tests[1:]:
-            failures = {
-                name: each.failure for name, each in results_of(tests, batch.outcome).items()
-            }
-        for test in tests:
+        batch = self._run(as_batch(task.tests), SuiteRunPlan(lag=task.lag))
+        results = results_of(task.tests, batch.outcome)
+        # Without results, the command is one test, or the lag has failed the suite's set-up.
+        failures = {name: each.failure for name, each in results.items()} or {
+            task.tests[0].name: batch.outcome.failure
+        }
+        self.result.delayed = list(failures)
+        for test in task.tests:
             if (failure := failures.get(test.name)) and failure.location not in known:
                 known.add(failure.location)
                 self._explain(test, task.lag)

@@ -209,3 +209,11 @@ def test_tests_that_listen_on_a_fixed_port_still_run_in_parallel(search, tmp_pat
     done = search(*words, "--budget", "8")
     assert done.code == 0, done.output
     assert any("a network of its own" in note for note in done.data["notes"]), done.data
+
+
+def test_a_test_that_fails_only_after_another_is_a_printed_exemption(search, tmp_path):
+    (tmp_path / "test_x.py").write_text(
+        "seen = []\ndef test_a():\n    seen.append(1)\ndef test_b():\n    assert not seen\n"
+    )
+    done = search("--suite", PYTEST.replace("project.py", "test_x.py"))
+    assert ("(passes-alone 1)" in done.output, done.data["left_out"]) == (True, []), done.output
