@@ -206,5 +206,6 @@ async def test_a_custom_controller_runs_through_connect(server: Path) -> None:
         await client.wait_for("configmap/a", "delete")
         child = await client.get("configmaps", "b")
         assert child["metadata"]["ownerReferences"][0]["kind"] == "Shelf"
-        assert (await client.get("leases", "shelves"))["spec"]["holderIdentity"]
+        lease = await client.get("leases", f"shelves.{client.namespace}")
+        assert lease["spec"]["holderIdentity"]
         tasks.cancel_scope.cancel()

@@ -72,7 +72,7 @@ async def streaming_pods():
 
 
 async def count_posts(cluster):
-    async with cluster.client.proxy("default", "pod/web:8080", "/") as response:
+    async with cluster.client.proxy("pod/web:8080", "/") as response:
         return int(await response.read())
 
 
@@ -117,7 +117,7 @@ async def read_stream(client, stream):
             if stream == "exec":
                 return len((await client.pod("web").exec(["echo", "abcdefg"])).stdout), None
             if stream == "proxy":
-                opening = client.proxy("default", "pod/web:8080", "/", method="POST")
+                opening = client.proxy("pod/web:8080", "/", method="POST")
             else:
                 opening = client.pod("web").follow_logs()
             async for chunk in await stack.enter_async_context(opening):

@@ -30,7 +30,7 @@ def test_a_dropped_error_is_found_replayed_accepted_and_passes_when_fixed(search
 
     replay = found.command_after("replay")
     again = search(*replay, "--accepted", "known", "--update-accepted", FLAW="drops-error")
-    assert again.data["findings"][0]["ids"] == found.data["findings"][0]["ids"]
+    assert again.data["findings"][0]["ids"] == found.data["findings"][0]["ids"][:1]
     assert search(*replay, "--accepted", "known", FLAW="drops-error").code == 0
 
     fixed = search(*found.command_after("after a fix"))
