@@ -31,7 +31,10 @@ def split(batch: Run, results: Mapping[str, TestResult]) -> dict[str, Run]:
     for name, result in ordered:
         during = [call for call in batch.calls if result.began_s <= call.at_s <= result.ended_s]
         created = {_object_of(call) for call in during if call.code == 201}
-        foreign, shift_s = earlier - created, result.began_s - set_up_s
+        # A test that creates no object of a resource may well work on those of earlier tests.
+        resources = {resource for resource, _ in created}
+        foreign = {each for each in earlier - created if each[0] in resources}
+        shift_s = result.began_s - set_up_s
         own = [evolve(c, at_s=c.at_s - shift_s) for c in during if not _is_about(c, foreign)]
         earlier |= created
         touched = set(map(_object_of, own))

@@ -48,6 +48,12 @@ def test_a_batch_is_split_into_the_set_up_and_each_tests_own_calls():
     ]
 
 
+def test_a_test_keeps_its_calls_about_an_object_that_it_shares_with_an_earlier_test():
+    batch = run(call(2, CREATE, code=201), call(13, STATUS))
+    results = {"first": TestResult("first", 1, 4), "second": TestResult("second", 12, 15)}
+    assert [each.kind for each in batches.split(batch, results)["second"].calls] == [STATUS]
+
+
 def test_a_request_that_follows_a_watch_event_at_once_is_the_operators():
     calls = call(1, CREATE), call(1.07, ADDED), call(1.08, CHILD), call(1.1, STATUS)
     senders = batches.operators_kinds([run(*calls, call(1.15, NAMESPACE), call(1.4, POLL))])
