@@ -47,7 +47,7 @@ class User:
     # per-user caches into per-token caches.
     extra: Extra = attrs.field(default=(), eq=False)
     grants: tuple[tuple[str, str], ...] = ()
-    """The ``grants`` of an ``ApiRequest``. No HTTP client can have any."""
+    """Extra RBAC rules that an in-process controller sends along; HTTP clients have none."""
 
     @property
     def node(self) -> str | None:

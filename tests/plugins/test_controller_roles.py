@@ -210,6 +210,6 @@ def test_the_manifests_never_overwrite_the_crd_of_another_api_group():
         ({**LIST_SECRETS, "nonResourceURLs": ["/metrics"]}, "or only nonResourceURLs"),
     ],
 )
-def test_a_malformed_rule_is_rejected(rule, message):
+def test_a_custom_controller_rejects_a_malformed_rbac_rule(rule, message):
     with pytest.raises((TypeError, ValueError), match=message):
         attrs.evolve(SHELVES, rules=[rule])

@@ -25,7 +25,7 @@ _SPEC_FAILURE: Final = re.compile(r"(?ms)^  \[[A-Z]+\] (.*?)\n  In \[[^\n]*\] at
 
 
 def without_marks(text: str) -> str:
-    """Return a line of output as ``-test.v`` would print it."""
+    """Return a Go test's output line without the markers that ``-test.v=test2json`` adds."""
     return _MARK.sub(r"\1", text)
 
 

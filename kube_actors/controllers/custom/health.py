@@ -9,7 +9,7 @@ from kube_actors.actor import Actor
 from kube_actors.client import FailureLog
 
 HUNG_S: Final = 20.0
-"""Less than the default timeout of ``wait_for``, whose message then shows the Event."""
+"""A reconcile counts as hung after this long; ``wait_for`` times out later, and can quote it."""
 
 
 @frozen
@@ -47,7 +47,7 @@ class Watchdog:
 
     @contextmanager
     def watching(self, coroutine: object = None) -> Iterator[None]:
-        """Time the block. The report names the line at which ``coroutine`` waits."""
+        """Report a hang if the block lasts ``HUNG_S``, with the line where ``coroutine`` waits."""
         timer = self._actor.runtime.timers.after(HUNG_S, lambda: self._report(coroutine))
         try:
             yield

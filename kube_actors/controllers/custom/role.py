@@ -97,7 +97,7 @@ def reconcile_grants(
     namespace: str | None,
     has_finalizer: bool,
 ) -> Iterator[Grant]:
-    """Yield what a controller's loop needs, and then the user's ``rules``.
+    """Yield the RBAC rules that a controller's reconcile loop needs, then the user's ``rules``.
 
     ``namespace`` is the only one that the controller watches, if any.
     """
@@ -125,7 +125,7 @@ def reconcile_grants(
 
 
 def election_grants(namespace: str, lease: str) -> list[Grant]:
-    """Return what leader election needs. RBAC cannot limit a ``create`` to one name."""
+    """Return the RBAC rules for leader election. RBAC cannot limit a ``create`` to one name."""
     create = _rule("coordination.k8s.io", "leases", ("create",))
     renew = {**create, "resourceNames": [lease], "verbs": ["get", "update"]}
     return [Grant(namespace, create), Grant(namespace, renew)]

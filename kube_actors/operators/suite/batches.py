@@ -1,4 +1,4 @@
-"""Splits the record of many tests in one process, and tells whose requests it shows. Pure."""
+"""Splits a batch run's API calls by test, and guesses whether test or operator sent them. Pure."""
 
 import math
 from collections import Counter
@@ -13,7 +13,7 @@ from kube_actors.operators.suite.kinds import EVENT, Kind
 from kube_actors.operators.suite.record import Call, Lag, Run
 
 SENDERS_LAG: Final = Lag(of_events=True, resource="", seconds=0.07)
-"""Separates what an operator does upon a watch event from what the test does after its write."""
+"""A short delay of all watch events, which sets the operator's requests apart from the test's."""
 _PROMPT_S, _PAUSE_S = 0.025, 0.12
 
 

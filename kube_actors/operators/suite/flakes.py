@@ -20,14 +20,14 @@ _RUNS: Final = 4
 
 
 def lags_of(kinds: Iterable[Kind]) -> list[Lag]:
-    """Return the lags that delay any of these kinds of calls, the shortest first."""
+    """Return a delay for each resource that these calls write or watch, the shortest first."""
     delayed = (kind for kind in kinds if kind.verb == EVENT or kind.is_change)
     targets = sorted({(kind.verb == EVENT, kind.resource) for kind in delayed}, reverse=True)
     return [Lag(*target, seconds) for seconds in DELAYS_S.values() for target in targets]
 
 
 def explain(lag: Lag, baseline: Run) -> Steps[Bug | None]:
-    """Narrow a lag that has failed a test down to one call. ``baseline`` is a run that passed."""
+    """Find the one write or watch event whose delay fails a test. ``baseline`` is a passing run."""
     lagged = yield SuiteRunPlan(lag=lag)
     if not lagged.outcome.failure:
         return None

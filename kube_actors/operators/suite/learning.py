@@ -25,7 +25,7 @@ class Backlog:
 
     @property
     def alone(self) -> list[TestCase]:
-        """The tests that wait for a run of their own."""
+        """The tests that must still run alone, outside any batch."""
         return list(self._alone)
 
     def take(self) -> list[TestCase]:
@@ -51,7 +51,7 @@ class Backlog:
             self._alone.append(test)
 
     def put_back(self, tests: list[TestCase]) -> None:
-        """Return tests whose run has not counted."""
+        """Queue tests again whose run was interrupted or met a port conflict."""
         if tests[1:]:
             self._waiting[tests[0].program] = [*tests, *self._waiting.get(tests[0].program, ())]
         else:

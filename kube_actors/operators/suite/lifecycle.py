@@ -27,7 +27,7 @@ _CONFLICTS_MAX: Final = 20
 _COLLECTED_MAX: Final = 10
 """The rest are left to the real collector, so that the fault ends while the test is blocked."""
 _ENDED: Final = (ActorError, StatusError, NotRunning)
-"""The test may delete the object, or stop the cluster, at any time."""
+"""The errors that a fault ignores: the test may delete the object, or stop the cluster."""
 
 
 def has_collector(cluster: Cluster) -> bool:

@@ -43,7 +43,7 @@ class OwnerLog:
         self._found: dict[int, Dependents] = {}
 
     def before(self, index: int, intercepted: Intercepted, kind: Kind) -> None:
-        """Note the call with this index, before it is executed."""
+        """Track an API request that creates or deletes an owner, before it is executed."""
         subject = intercepted.subject
         named = _Owner(intercepted.objects, subject.namespace, subject.name)
         if kind.verb in ("create", "patch") and subject.name and not stored(intercepted):

@@ -33,7 +33,7 @@ PATIENCE_S: Final = 330.0
 WATCH_LAG_S: Final = 1.0
 """How long a stale watch lags. Few tests give the operator less time than that."""
 BEGINS_WITHIN_S, LASTS_S, BLOCKED_S = 5.0, 3.0, 25.0
-"""A lifecycle fault begins this soon after a write of the test, lasts, and blocks the test."""
+"""For a lifecycle fault: its latest start after the test's write, its length, the test's wait."""
 
 
 class Point(NamedTuple):
@@ -115,7 +115,7 @@ class Lag(NamedTuple):
 
     @property
     def fault(self) -> str:
-        """The fault that delays a single call for as long."""
+        """The name of the fault that delays one request or watch event by ``seconds``."""
         return next(name for name, seconds in DELAYS_S.items() if seconds == self.seconds)
 
     def delays(self, kind: Kind) -> bool:

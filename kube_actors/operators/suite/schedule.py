@@ -29,7 +29,7 @@ class Shard(NamedTuple):
     total: int = 1
 
     def has(self, work: object) -> bool:
-        """Check whether a piece of work, which all machines name alike, falls to this one."""
+        """Check whether this shard must try a fault. All shards hash ``work`` alike."""
         return self.total == 1 or crc32(ascii(work).encode()) % self.total == self.number - 1
 
 
@@ -141,6 +141,6 @@ class Schedule:
 
 
 def _site(candidate: Candidate) -> object:
-    """Name what gets one fault in each round: a kind of request, or a state of objects."""
+    """Return the key by which tries are counted: a kind of request, or a state of dependents."""
     fault, kind, _ = candidate.point
     return (fault, kind, candidate.variant) if fault in LIFECYCLE_FAULTS else kind

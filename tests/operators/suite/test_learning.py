@@ -1,4 +1,4 @@
-"""What the search learns from fault-free runs: each test's calls, their senders, and denials."""
+"""How ``test --suite`` reads fault-free runs: each test's requests, their senders, RBAC denials."""
 
 import json
 
