@@ -61,7 +61,12 @@ def pytest_collection_finish(session: Any) -> None:
     """Write the list of tests."""
     if _REPORT and not _MAXFAIL:
         with open(_REPORT, "w", encoding="ascii") as file:
-            json.dump([[item.nodeid, str(item.fspath)] for item in session.items], file)
+            json.dump([[item.nodeid, _file_of(item)] for item in session.items], file)
+
+
+def _file_of(item: Any) -> str:
+    # ``path`` needs pytest 7, and ``fspath`` the plugin ``legacypath``, which can be disabled.
+    return str(getattr(item, "path", None) or item.fspath)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -106,7 +111,7 @@ def pytest_runtest_logfinish() -> None:
 
 def pytest_exception_interact(node: Any, call: Any) -> None:
     """Note an exception, with the innermost line of the project's code that it passed."""
-    root = str(node.config.rootdir)
+    root = str(node.config.rootpath)
     frames = [(str(entry.path), entry.lineno + 1) for entry in call.excinfo.traceback]
     own = [each for each in frames if each[0].startswith(root) and "site-packages" not in each[0]]
     failed_at = getattr(call, "stop", time.time())
@@ -121,7 +126,8 @@ def _fail(name: str, message: str, failed_at: float, path: str = "", line: int =
 
 def pytest_sessionfinish(session: Any) -> None:
     """Fail a run without a pass, or with a rerun after a failure."""
-    if _MAXFAIL and not _verdicts and not session.shouldstop:
+    is_regular = session.exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED)
+    if _MAXFAIL and not _verdicts and is_regular:
         _test.update(_BLANK)
         _fail("", "the test is skipped, or is expected to fail", time.time())
     if _MAXFAIL and "failed" in _verdicts:
