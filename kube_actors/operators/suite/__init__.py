@@ -17,7 +17,9 @@ from kube_actors.operators.suite.report import (
 )
 from kube_actors.operators.suite.run import Clusters
 from kube_actors.operators.suite.schedule import Shard
-from kube_actors.operators.suite.search import Search, Settings, prepared
+from kube_actors.operators.suite.search import Search
+from kube_actors.operators.suite.selection import prepared
+from kube_actors.operators.suite.settings import Settings
 from kube_actors.operators.suite.tally import Found, Tally
 
 __all__ = [

@@ -113,6 +113,8 @@ def examine(
     reruns, repeats = yield from _rerun(failed.plan, is_same)
     if not (repeats or any(run.outcome.failure for run in reruns)):
         return judge.NOT_CONFIRMED
+    if failed.hit and repeats < len(reruns) and (varies := (yield from _varies())):
+        return varies
     if (yield from _fails_at_any_restart(failed)):
         return Unrestartable()
     failure = failed.outcome.failure
@@ -132,6 +134,14 @@ def _rerun(plan: SuiteRunPlan, is_same: Callable[[Run], bool]) -> Steps[tuple[li
         reruns.append((yield plan))
         repeats += is_same(reruns[-1])
     return reruns, repeats
+
+
+def _varies() -> Steps[Varies | None]:
+    """Find out whether a test whose result varies with a fault also varies without one."""
+    for _ in range(_RERUNS_NEEDED):
+        if (control := (yield SuiteRunPlan())).outcome.failure:
+            return Varies(control)
+    return None
 
 
 def _examine_lifecycle(
@@ -156,6 +166,8 @@ def _examine_lifecycle(
     reruns, repeats = yield from _rerun(failed.plan, has_symptom)
     if not (repeats or any(run.outcome.failure for run in reruns)):
         return judge.NOT_CONFIRMED
+    if repeats < len(reruns) and (varies := (yield from _varies())):
+        return varies
     is_certain = bool(given_s) and repeats == _RERUNS_NEEDED and not control.is_cut
     recurrence = 1 + repeats, 1 + len(reruns)
     differences = tuple(judge.unusual_values(failed, baselines))

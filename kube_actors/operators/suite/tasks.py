@@ -41,6 +41,7 @@ class Learn:
         senders: For each kind of request that is known, whether the operator sends it.
         known: The symptoms of fault-free runs that have been examined already.
         attempts: How often a single test may run, until it passes.
+        is_doubted: A single test has failed among others, so it must pass twice in a row.
     """
 
     tests: Sequence[TestCase]
@@ -48,6 +49,7 @@ class Learn:
     known: Collection[judge.Symptom | permissions.Denial] = ()
     role: permissions.Role | None = None
     attempts: int = 1
+    is_doubted: bool = False
 
 
 @frozen
@@ -67,6 +69,11 @@ class Trial:
     baselines: Sequence[Run] = ()
     has_kubeconfig: bool | None = None
     seeks_operator: bool = False
+
+    @property
+    def tests(self) -> Sequence[TestCase]:
+        """The test, in the form in which the other tasks have theirs."""
+        return [self.test]
 
 
 @frozen
@@ -92,6 +99,7 @@ class Result:
     Attributes:
         passed: For ``Learn``, the record of each test that has passed.
         senders: As in ``Learn``, for the new kinds.
+        failed_with_lag: The tests that have failed while their senders were learned.
         baselines: The new fault-free runs of the task's single test that passed.
         failed: The first run that has failed, for whatever reason.
         faulted: The first run with the fault.
@@ -103,6 +111,7 @@ class Result:
 
     passed: dict[str, Run] = Factory(dict)
     senders: dict[Kind, bool | None] = Factory(dict)
+    failed_with_lag: list[str] = Factory(list)
     baselines: list[Run] = Factory(list)
     failed: list[Run] = Factory(list)
     faulted: Run | None = None
@@ -128,15 +137,16 @@ class _Worker:
         if len(tests) > 1:
             result.passed = self._passing(task.tests, self._first_run(as_batch(task.tests)))
         elif run := self._baseline(task.tests[0], task.attempts):
+            if task.is_doubted and not self._baseline(task.tests[0]):
+                return
             result.passed = {task.tests[0].name: run}
         can_react = {name: run for name, run in result.passed.items() if _has_hidden_operator(run)}
         if chosen := [tests[name] for name in batches.covering(can_react, task.senders)]:
             lagged = self._run(as_batch(chosen), SuiteRunPlan(lag=batches.SENDERS_LAG))
             parts = batches.split(lagged, results_of(chosen, lagged.outcome))
             result.senders = batches.operators_kinds(parts.values() or [lagged])
-            for name in (name for name, part in parts.items() if part.outcome.failure):
-                result.notes.add(f"`{name}` has failed while watches lagged: try --flakes")
-        for run in result.baselines:
+            result.failed_with_lag = [name for name, run in parts.items() if run.outcome.failure]
+        for run in result.baselines[:1]:
             self._examine(task.tests[0], run, (), task.known)
         self._check_permissions(task, tests)
 

@@ -167,11 +167,11 @@ class TestOrder:
 
         pytest.skip()
 
-    def test_first_time_only(self):
+    def test_alternates(self):
         with Path("runs").open("a") as runs:
             runs.write("x")
         assert self.wait_for_secrets()
-        assert Path("runs").read_text() == "x"
+        assert len(Path("runs").read_text()) % 2
 
 
 class TestInOrder:

@@ -96,10 +96,10 @@ def test_a_hot_loop_is_found_though_its_test_passes(search):
 
 def test_tests_that_fail_or_vary_without_faults_are_left_out(search, tmp_path):
     done = search(
-        "--suite", f"{PYTEST} -k 'broken or first_time'", "--jobs", "1", "--report", "out"
+        "--suite", f"{PYTEST} -k 'broken or alternates'", "--jobs", "1", "--report", "out"
     )
     assert "test_broken` fails without faults" in done.output
-    assert "test_first_time_only` sometimes fails without faults" in done.output
+    assert "test_alternates` sometimes fails without faults" in done.output
     assert (done.code, len(done.data["left_out"])) == (2, 2)
     page = (tmp_path / "out" / "report.html").read_text()
     assert "&lt;b&gt;never" in page
@@ -153,6 +153,12 @@ def test_an_expected_failure_is_no_pass(search, tmp_path):
     (tmp_path / "test_x.py").write_text("import pytest\ndef test_x():\n    pytest.xfail()\n")
     done = search("--suite", PYTEST.replace("project.py", "test_x.py"))
     assert (done.code, "is expected to fail" in done.output) == (2, True), done.output
+
+
+def test_an_internal_error_of_pytest_is_a_failure_and_no_skip(search, tmp_path):
+    (tmp_path / "conftest.py").write_text("def pytest_runtest_logstart():\n    raise OSError\n")
+    done = search("--suite", f"{PYTEST} -k test_secret")
+    assert "test_secret` fails without faults" in done.output
 
 
 def test_any_other_command_is_one_test(search):

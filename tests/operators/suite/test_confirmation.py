@@ -1,5 +1,6 @@
 """The decision about a failed run, against records of a test that polls for a status."""
 
+from collections.abc import Iterator
 from functools import partial
 
 import pytest
@@ -30,7 +31,10 @@ def never_retries(plan):
 
 
 def decide(failed=FAILED, *, probe=None, control=PASSED, patient=never_retries, rerun=None):
-    """Examine a run, and answer each further plan with one of these records."""
+    """Examine a run, and answer each further plan with one of these records.
+
+    ``control`` and ``rerun`` may be iterators, which give another record each time.
+    """
     (symptom,) = judge.symptoms_of(failed, [PASSED], ())
     steps = examine(failed, symptom, [PASSED], ())
     try:
@@ -42,7 +46,7 @@ def decide(failed=FAILED, *, probe=None, control=PASSED, patient=never_retries, 
                 answer = probe(plan) if probe else run(*CALLS, plan=plan, fails_at=12)
             else:
                 answer = control
-            plan = steps.send(answer)
+            plan = steps.send(next(answer) if isinstance(answer, Iterator) else answer)
     except StopIteration as end:
         return end.value
 
@@ -76,6 +80,12 @@ def test_a_quoted_error_blames_the_test_unless_it_may_come_from_the_operator():
 
 def test_a_test_that_also_fails_without_the_fault_is_left_out():
     assert isinstance(decide(control=run(fails_at=5)), Varies)
+
+
+def test_a_test_that_fails_in_every_other_run_is_left_out_and_accuses_no_operator():
+    controls = iter([PASSED, PASSED, run(fails_at=5)])
+    reruns = iter([FAILED, PASSED, FAILED])
+    assert isinstance(decide(control=controls, rerun=reruns), Varies)
 
 
 def test_a_failure_that_does_not_repeat_is_no_finding():
