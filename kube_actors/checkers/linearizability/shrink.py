@@ -180,11 +180,12 @@ def _drop_unobserved(model: Model, history: list[Operation]) -> list[Operation]:
             repeating.add(signature)
     history = deduplicated
     while True:
-        remaining = [
-            operation
-            for operation in history
-            if operation.known or model.observed(operation, history)
-        ]
-        if len(remaining) == len(history):
-            return remaining
-        history = remaining
+        length = len(history)
+        # An observer mostly follows soon. So look there first, and drop a chain from its end.
+        for index in reversed(range(length)):
+            if history[index].known:
+                continue
+            if not model.observed(history[index], history[index:] + history[:index]):
+                del history[index]
+        if len(history) == length:
+            return history
