@@ -77,6 +77,11 @@ def program(home, fuse_mode=""):
     return [*as_user(home, fuse_mode=fuse_mode), sys.executable, "-m", "kube_actors"]
 
 
+def briefly_ageing_program(home):
+    *python, _, _ = program(home)
+    return [*python, str(Path(__file__).with_name("brief_ageing.py"))]
+
+
 def run(command, home, words, exit_code=0, **files):
     """Return the JSON and the terminal's text of a command, which gets each file as an option.
 
@@ -135,7 +140,8 @@ def test_without_fuse_a_power_cut_is_only_a_restart_and_is_reported_as_not_measu
 
 @pytest.mark.parametrize("mode", ["fsync", "careless"])
 def test_single_fault_runs_expose_a_server_that_ignores_failed_syncs(mode, home):
-    result, text = run_server(program(home), home, mode, words="--fault io-error --sweep-only")
+    words = "--fault io-error --sweep-only"
+    result, text = run_server(briefly_ageing_program(home), home, mode, words=words)
     assert "failing syncs of web: recovered" in text
     assert failures(result) == (["lost-writes"] if mode == "careless" else [])
     assert len(result["file_losses"]) == len(failures(result))
@@ -166,7 +172,7 @@ http.server.HTTPServer(("", 80), Handler).serve_forever(60)
 
 def test_single_fault_runs_expose_a_server_that_keeps_failed_writes_only_in_memory(home):
     words = "--fault disk-full --sweep-only"
-    result, _ = run_server(program(home), home, "", words=words, source=FORGETFUL)
+    result, _ = run_server(briefly_ageing_program(home), home, "", words=words, source=FORGETFUL)
     assert set(failures(result)) == {"lost-writes"}
 
 

@@ -15,6 +15,7 @@ from kube_actors.chaos.run.health import RunStopped
 from kube_actors.chaos.run.suite import Suite, _missing_pass
 from tests.chaos.test_upgrades import run_command
 from tests.chaos.test_verdict import app
+from tests.support.quick_pytest import QUICK_PYTEST
 
 SERVER = """
 import http.server as h, os, sys, time
@@ -55,8 +56,8 @@ def write_app(path, broken_s):
 def run_suite(directory, selection, broken_s, *more):
     write_app(directory / "web.yaml", broken_s)
     (directory / "test_smoke.py").write_text(TESTS)
-    pytest_words = f"PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 {shlex.quote(sys.executable)} -m pytest"
-    suite = f"{pytest_words} -k {shlex.quote(selection)}"
+    variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in QUICK_PYTEST.items())
+    suite = f"{variables} {shlex.join([sys.executable, '-m', 'pytest', '-k', selection])}"
     options = (
         "-f",
         "web.yaml",

@@ -6,13 +6,13 @@ import re
 import shlex
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
-from tests.support.namespaces import offline
+from tests.fork_server import offline_module
+from tests.support.quick_pytest import QUICK_PYTEST
 
 
 class Done(NamedTuple):
@@ -31,10 +31,11 @@ def search(tmp_path):
         shutil.copy(Path(__file__).with_name(name), tmp_path)
 
     def run(*words, directory=tmp_path, variables=os.environ, **settings):
-        command = [sys.executable, "-m", "kube_actors", "test", *words, "--json"]
-        own = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "XDG_CACHE_HOME": str(tmp_path / ".cache")}
+        # While one worker confirms a finding, a second would only use up processor time.
+        words = words if "--jobs" in words else (*words, "--jobs", "1")
+        own = QUICK_PYTEST | {"XDG_CACHE_HOME": str(tmp_path / ".cache")}
         done = subprocess.run(
-            [*offline(), *command],
+            [*offline_module("kube_actors"), "test", *words, "--json"],
             cwd=directory,
             env={**variables, **own, **settings},
             capture_output=True,

@@ -54,7 +54,7 @@ def test_a_request_of_the_operator_that_its_role_denies_is_a_finding(search, tmp
     words = *SUITE, "--scenario", "*::test_finish[a]", "--fault", "lost-dependent"
     role = {"configmaps": "get list watch patch", "secrets": "get list watch"}
     write_role(tmp_path, role)
-    found = search(*words, "--findings=2")
+    found = search(*words, "--findings=2", "--jobs", "2")
     missing = sorted(finding["text"].split("`")[1] for finding in found.data["findings"])
     # The test itself creates ConfigMaps and patches Secrets.
     assert (found.code, missing) == (1, ["create secrets", "update configmaps/finalizers"])
