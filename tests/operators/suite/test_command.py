@@ -207,7 +207,13 @@ def test_a_suite_whose_set_up_fails_is_given_up_after_few_runs(search, tmp_path)
 
 def test_tests_that_listen_on_a_fixed_port_still_run_in_parallel(search, tmp_path):
     (tmp_path / "conftest.py").write_text(
-        "import socket\n"
+        # Two runs need not overlap, so the port is always taken in the network of the listing.
+        "import os, pathlib, socket\n"
+        "network, first = os.readlink('/proc/self/ns/net'), pathlib.Path('network')\n"
+        "if not first.exists():\n"
+        "    first.write_text(network)\n"
+        "if network == first.read_text():\n"
+        "    other_run = socket.create_server(('127.0.0.1', 8080))\n"
         "def pytest_runtest_setup(item):\n"
         "    item.config.metrics = socket.create_server(('127.0.0.1', 8080))\n"
     )
