@@ -1,4 +1,4 @@
-"""The variables for a pytest that a test starts again and again."""
+"""Environment variables that make a pytest subprocess start faster, by disabling plugins."""
 
 _UNUSED = (
     *("cacheprovider", "stepwise", "debugging", "doctest", "faulthandler", "junitxml"),

@@ -137,7 +137,7 @@ def _rerun(plan: SuiteRunPlan, is_same: Callable[[Run], bool]) -> Steps[tuple[li
 
 
 def _varies() -> Steps[Varies | None]:
-    """Find out whether a test whose result varies with a fault also varies without one."""
+    """Run a test twice without faults, and return ``Varies`` if it fails, since it is flaky."""
     for _ in range(_RERUNS_NEEDED):
         if (control := (yield SuiteRunPlan())).outcome.failure:
             return Varies(control)

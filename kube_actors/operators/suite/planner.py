@@ -1,4 +1,4 @@
-"""Holds what a search knows, chooses its next task, and takes in each task's result."""
+"""Decides which test ``test --suite`` runs next, with which fault, and records the results."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -45,7 +45,7 @@ class Planner:
         self._baselines: dict[str, list[Run]] = {name: [] for name in self._tests}
         self._examined: set[judge.Symptom | Denial] = set()
         self._suspected: set[judge.Symptom] = set()
-        """The symptoms of batches for which a test has been chosen to run alone."""
+        """Symptoms seen in a run of many tests; for each, one test is queued to run alone."""
         self._scans: list[Scan] | None = None
         self._roles = self._read_roles()
         what = settings.command, settings.variables, str(settings.clusters.release)
@@ -56,7 +56,7 @@ class Planner:
         self.running: list[Task] = []
 
     def _read_roles(self) -> dict[str, Role | None]:
-        """Return the operator's role for each directory of tests."""
+        """Read the operator's RBAC role from the ``config/rbac`` above each test's directory."""
         roles: dict[str, Role | None] = {}
         if "permissions" not in self._settings.without and not self._settings.seeks_flakes:
             for directory in {test.directory for test in self._chosen}:
@@ -111,12 +111,12 @@ class Planner:
         progress.save()
 
     def has_work(self) -> bool:
-        """Check whether anything is left to try."""
+        """Check whether any test or fault is still waiting for a run."""
         has_points = not self._settings.point and self._schedule.best()
         return bool(self._backlog or self._suspects or has_points or self._planned_scans())
 
     def longest_run_s(self) -> float | None:
-        """Return the real seconds of the slowest test; None if no test has passed yet."""
+        """Return the wall-clock seconds of the slowest test's run; None if none has passed."""
         return max((each.cost_s for each in self._schedule.profiles.values()), default=None)
 
     def next_task(self, *, prefers_learning: bool) -> Task | None:
@@ -182,7 +182,7 @@ class Planner:
         )
 
     def put_back(self, task: Task) -> None:
-        """Queue a task again that was interrupted, or whose result is void."""
+        """Queue a task again after an interrupt, or after its test found a port in use."""
         self._release(task)
         if isinstance(task, Learn):
             self._backlog.put_back(list(task.tests))
@@ -197,7 +197,7 @@ class Planner:
         self.running = [each for each in self.running if each is not task]
 
     def note(self, task: Task, result: Result) -> None:
-        """Take in what a task has found."""
+        """Record a finished task's findings, and queue the runs that follow from them."""
         self._release(task)
         if isinstance(task, Trial) and task.test.name in self.tally.left_out:
             return
@@ -254,7 +254,7 @@ class Planner:
                 self._replace_members(test)
 
     def _replace_members(self, container: TestCase) -> None:
-        """Use a container, which has passed, in place of its tests that cannot run alone."""
+        """Run a passing file or Ginkgo container in place of its tests that fail alone."""
         members = {name for name, test in self._tests.items() if container in test.containers}
         self._backlog.discard(members)
         for name in members:
@@ -263,7 +263,7 @@ class Planner:
                 self._schedule.profiles.pop(name, None)
 
     def _leave_out(self, test: TestCase, outcome: Outcome) -> None:
-        """Give up a test that has failed without faults, and try its container instead."""
+        """Exclude a test that fails without faults, and try its file or Ginkgo container."""
         assert outcome.failure
         has_passed = bool(self._baselines[test.name])
         self._schedule.profiles.pop(test.name, None)

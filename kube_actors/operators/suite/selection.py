@@ -42,7 +42,7 @@ def with_containers(tests: Sequence[TestCase]) -> dict[str, TestCase]:
 
 
 def _named(tests: Sequence[TestCase], pattern: str) -> list[TestCase]:
-    """Return the test or the container with this name, or the tests that match this pattern."""
+    """Return the test, file or Ginkgo container of this name, or the tests that match its ``*``."""
     if exact := with_containers(tests).get(pattern):
         return [exact]
     wildcards = pattern.replace("[", "[[]")

@@ -1,4 +1,4 @@
-"""The options of a search under a suite's tests."""
+"""The options of ``kube-actors test --suite``, which injects faults under a user's own tests."""
 
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
@@ -12,7 +12,7 @@ from kube_actors.operators.suite.schedule import Shard
 
 @frozen(kw_only=True)
 class Settings:
-    """The options of a search.
+    """The options of ``kube-actors test --suite``: its tests, faults and limits.
 
     Attributes:
         command: The user's test command, as a line for the shell.

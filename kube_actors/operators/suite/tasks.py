@@ -41,7 +41,7 @@ class Learn:
         senders: For each kind of request that is known, whether the operator sends it.
         known: The symptoms of fault-free runs that have been examined already.
         attempts: How often a single test may run, until it passes.
-        is_doubted: A single test has failed among others, so it must pass twice in a row.
+        is_doubted: The test failed in a batch or with delayed events, so it must pass twice.
     """
 
     tests: Sequence[TestCase]
@@ -72,7 +72,7 @@ class Trial:
 
     @property
     def tests(self) -> Sequence[TestCase]:
-        """The test, in the form in which the other tasks have theirs."""
+        """The one test as a list, as ``Learn`` and ``Scan`` have several."""
         return [self.test]
 
 
@@ -99,7 +99,7 @@ class Result:
     Attributes:
         passed: For ``Learn``, the record of each test that has passed.
         senders: As in ``Learn``, for the new kinds.
-        failed_with_lag: The tests that have failed while their senders were learned.
+        failed_with_lag: The tests that failed in the run with delayed watch events.
         baselines: The new fault-free runs of the task's single test that passed.
         failed: The first run that has failed, for whatever reason.
         faulted: The first run with the fault.

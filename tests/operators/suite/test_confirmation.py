@@ -82,7 +82,7 @@ def test_a_test_that_also_fails_without_the_fault_is_left_out():
     assert isinstance(decide(control=run(fails_at=5)), Varies)
 
 
-def test_a_test_that_fails_in_every_other_run_is_left_out_and_accuses_no_operator():
+def test_a_flaky_tests_failure_under_a_fault_is_not_reported_as_an_operator_bug():
     controls = iter([PASSED, PASSED, run(fails_at=5)])
     reruns = iter([FAILED, PASSED, FAILED])
     assert isinstance(decide(control=controls, rerun=reruns), Varies)
